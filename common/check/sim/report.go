@@ -112,7 +112,8 @@ func (s *simulation) text(events int) string {
 
 // report describes the schedule that was replayed, which was shrunk from run.
 func (r *replay) report(t schedule, run *simulation) report {
-	nodes := count(len(t.options.Nodes), "node")
+	// options.Nodes omits the nodes that may join later, and initial omits those that the run never got to start.
+	nodes := count(max(len(t.options.Nodes), len(t.initial)), "node")
 	text := fmt.Sprintf("\nSeed %d fails after %s. ", run.seed, count(run.events, "event"))
 	text += fmt.Sprintf("The shortened run has %s and %s.\n", nodes, count(len(r.rows), "step"))
 	text += t.settings() + "\n\n"

@@ -66,6 +66,19 @@ func TestReport_CountsNodesThatNeverStarted(t *testing.T) {
 	require.NotContains(t, text, "single node")
 }
 
+func TestReport_CountsNodesThatAreNotMembers(t *testing.T) {
+	run := bootstrapped(1)
+	withSpare := schedule{
+		options: core.Options{Nodes: []string{"n1"}},
+		initial: []initialNode{{id: "n1"}, {id: "n2"}},
+	}
+
+	r := safe(toy.WithMembers()).play(withSpare, true)
+	r.checker.violated(core.NoPanic, "a made-up failure")
+
+	require.Contains(t, r.report(withSpare, run).Problem, "has 2 nodes")
+}
+
 // Removing steps can turn a safe failover into an unsafe one, and the shrunk schedule would then show the wrong cause.
 func TestReport_KeepsFailoversAsTheyWere(t *testing.T) {
 	u := safe(toy.Algorithm("never commits"))
