@@ -70,6 +70,7 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 	switch os.Getenv("MISTAKE") {
 	case "panic": panic("my panic")
 	case "loop": for {}
+	case "lock": var mu sync.RWMutex; mu.Lock(); mu.RLock()
 	}
 }`
 	b, err := NewBuild(e.Stage, Attempt{Exercise: e, Files: map[string][]byte{"mine/vote/vote.go": []byte(src)}})
@@ -85,7 +86,9 @@ func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 		{"no reply", quickTimeout, `a voter saves its vote .*\n    voter .*\n    then .*\n` +
 			`  n1 sent nothing; it must send .*\n\n  ` + test + `\n  stage5-election/raft/election_test.go:\d+$`},
 		{"panic", quickTimeout, test + ` panics\n  my panic\n    mine/vote/vote.go:5, in handleRequestVote\n`},
-		{"loop", 2 * time.Second, test + ` never ends\n.*\n    mine/vote/vote.go:6, in handleRequestVote\n`},
+		{"loop", 2 * time.Second, test + ` never ends\n.*\n    mine/vote/vote.go:6, in handleRequestVote(\n    .*)*$`},
+		{"lock", 2 * time.Second, test + ` never ends\n.*\n    mine/vote/vote.go:7, in handleRequestVote(\n    .*)*` +
+			`\n  Your code is waiting for a lock`},
 	} {
 		t.Run(tt.mistake, func(t *testing.T) {
 			t.Setenv("MISTAKE", tt.mistake)
