@@ -260,11 +260,15 @@ func TestWrite_ProposesEncodedCommand(t *testing.T) {
 	must := rule.New(t, "the leader replicates the encoded command rather than the original request").
 		Given("request", "an append with Concurrent, which encodeCommand leaves out")
 	n := newManualNode("n1", "n1")
-	n.cancel()
 	r := appendX
 	r.Concurrent = true
 
-	n.write(r, time.Now())
+	contend.InOrder(&n.mu, func() { n.write(r, time.Now().Add(time.Hour)) }, func() {
+		n.locked(func() { // stop the node, so that write returns while its entry is still in the core
+			n.cancel()
+			n.wake()
+		})
+	})
 
 	rd, _ := n.core.Ready()
 	rule.Equal(must, "the number of proposed entries", 1, len(rd.Committed))
@@ -318,7 +322,7 @@ func TestWrite_HoldsAndReleasesLock(t *testing.T) {
 			Given("n1", "gets a write, and is stopping, so n.await returns at once")
 		n := newManualNode(leader, "n1", "n2", "n3")
 		n.cancel()
-		write := func() { n.write(appendX, time.Now()) }
+		write := func() { n.write(appendX, time.Now().Add(time.Hour)) }
 
 		write()
 		require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
@@ -395,7 +399,7 @@ func (c *cluster) ack(number uint64) {
 // newManualNode returns n1 without starting its goroutines, so that the test controls the order of events.
 func newManualNode(leader string, cluster ...string) *Node {
 	n := &Node{
-		Config: Config{ID: "n1", Leader: leader},
+		Config: Config{ID: "n1", Leader: leader, Logf: func(string, ...any) {}},
 		store:  kv.New(),
 		core:   naive.New("n1", leader, cluster),
 		writes: map[uint64]*pendingWrite{},

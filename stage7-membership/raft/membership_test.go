@@ -359,6 +359,11 @@ var changeSteps = []struct {
 		"a leader that has appended its own removal keeps leading until that entry is committed (§6)",
 		joint("n1 n2 n3", "n2 n3"), []raft.Configuration{voters("n2 n3")},
 	},
+	{
+		"during joint consensus, a leader that is only among the new voters hasn't been removed, so it keeps leading " +
+			"and continues the change (§6)",
+		joint("n2 n3", "n1 n2"), []raft.Configuration{voters("n1 n2")},
+	},
 }
 
 // A leaderState selects the situation that newLeaderInState sets up.
