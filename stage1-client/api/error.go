@@ -12,8 +12,8 @@ const (
 	// TooLarge means that a key, value or line exceeds its size limit. If it was the line, the server also closes the
 	// connection.
 	TooLarge = "too_large"
-	// Unavailable means that the request can't be served right now, for example because the server is unreachable or
-	// has too many clients.
+	// Unavailable means that the request can't be served right now, and has had no effect. For example, the client
+	// couldn't connect to the server, or the server has too many clients.
 	Unavailable = "unavailable"
 	// Timeout means that the outcome is unknown: the request may or may not take effect.
 	Timeout = "timeout"
