@@ -147,7 +147,8 @@ func (l *lesson) open(ctx context.Context, s courseStep) error {
 func advice(f folder) string {
 	text := fmt.Sprintf("Edit that file. The tests run whenever you save, and missing imports are added for you. "+
 		"%s in the same folder shows the rest of the package. For background, read %s. Don't keep state in a package "+
-		"variable, because all the nodes in a test share one process.", givenFile, f.Reading())
+		"variable, because all the nodes and clients in a test run in one process and would share it.",
+		givenFile, f.Reading())
 
 	solution, err := f.Solution()
 	if err == nil && strings.Contains(solution.Text(), ".because(") {
