@@ -215,6 +215,11 @@ func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
 		"index stored on a majority of nodes, counting the leader (§5.3)")
 	r := newBareLeader(5, 1, entries(1, 1, 1, 1, 1, 1)...)
 
+	unconfirmed := rule.New(t, "the leader counts a follower's entries only up to its matchIndex, because nextIndex is "+
+		"a guess and entries in flight can get lost (§5.3)").
+		Given("followers", "matchIndex 0, nextIndex 5, sentIndex 5")
+	requireCommit(unconfirmed, r, 0)
+
 	r.Step(appendReply("n2", 1, AppendEntriesReply{Success: true, Index: 2}))
 	r.Step(appendReply("n3", 1, AppendEntriesReply{Success: true, Index: 5}))
 	r.Step(appendReply("n4", 1, AppendEntriesReply{Success: true, Index: 1}))
@@ -323,7 +328,7 @@ func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 
 func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 	must := rule.New(t, "a heartbeat reaches all other nodes, always in the same order (§5.2)").
-		Given("nodes", "n1 to n9 in r.config.nodes; n1 is the leader, and only n2 is due a batch").
+		Given("nodes", "n1 to n9 in r.config.nodes; n1 is the leader, and only n2 needs a new batch").
 		Given("heartbeatDue", "true")
 	r := newBareLeader(9, 1, entries(1, 1)...)
 	r.progress["n2"] = &progress{nextIndex: 1}
@@ -484,16 +489,17 @@ func newFollower(id string, size int, term Term, log ...Entry) *Raft {
 	return New(Options{ID: id, Nodes: nodeIDs(size)}, HardState{Term: term}, log)
 }
 
-// newBareLeader returns n1 as the leader of term, with the given log saved and sent, but not yet acknowledged. It sets
-// the fields directly, so that a bug in the leader's code shows up in the test itself and not during setup.
+// newBareLeader returns n1 as the leader of term, with the given log saved and its last entry in flight to each node.
+// It sets the fields directly, so that a bug in the leader's code shows up in the test itself and not during setup.
 func newBareLeader(size int, term Term, log ...Entry) *Raft {
 	r := newFollower("n1", size, term, log...)
 	r.role = Leader
 	r.leader = "n1"
 
+	last := r.log.lastIndex()
 	r.progress = map[string]*progress{}
 	for _, id := range nodeIDs(size) {
-		r.progress[id] = &progress{nextIndex: 1, sentIndex: r.log.lastIndex()}
+		r.progress[id] = &progress{nextIndex: last, sentIndex: last}
 	}
 	return r
 }
