@@ -256,6 +256,28 @@ func TestPorts_BelongToData(t *testing.T) {
 	require.Equal(t, fmt.Sprintf("%d\n", l.ports.block), string(text))
 }
 
+// The lab records its ports in a directory that holds other files, but not if a node has already left a log there.
+func TestPorts_AreRecordedUnlessNodesHaveData(t *testing.T) {
+	for file, isRecorded := range map[string]bool{"notes.txt": true, "old/raft.log": true, "n2/raft.log": false} {
+		dir := t.TempDir()
+		path := filepath.Join(dir, file)
+		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))
+		require.NoError(t, os.WriteFile(path, nil, 0o644))
+
+		p, err := claimPorts(machine.OS{}, dir, 0, 1)
+		require.NoError(t, err)
+		require.NoError(t, p.Close())
+
+		if isRecorded {
+			text, err := os.ReadFile(filepath.Join(dir, portsFile))
+			require.NoError(t, err, file)
+			require.Equal(t, fmt.Sprintf("%d\n", p.block), string(text), file)
+		} else {
+			require.NoFileExists(t, filepath.Join(dir, portsFile), file)
+		}
+	}
+}
+
 func TestFlags_FitEachStage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Setenv("FAKE_ELECTED", "n1")
