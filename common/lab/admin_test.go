@@ -260,6 +260,18 @@ func TestTLS_AuthenticatesNodesAndClients(t *testing.T) {
 	})
 }
 
+// The lab doesn't say that a node has no snapshot just because its status lacks snapshot_index.
+func TestSnapshot_ConcludesNothingWithoutIndex(t *testing.T) {
+	t.Setenv("FAKE_ELECTED", "n1")
+	t.Setenv("FAKE_OMITS", "snapshot_index")
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 6})
+		run(t, l, "put x 1 => ok")
+
+		require.Equal(t, "ok", answer(t, l, "snapshot n1"))
+	})
+}
+
 func TestAnswers_ConcludeNothingWithoutStatus(t *testing.T) {
 	t.Setenv("FAKE_ELECTED", "n1")
 	t.Setenv("FAKE_KEYS", "many") // the lab treats an invalid status like a missing one

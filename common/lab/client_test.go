@@ -321,6 +321,20 @@ func TestRead_BlamesMajorityOnlyIfHeartbeatsGoUnanswered(t *testing.T) {
 	}
 }
 
+// A status without staleness_ms shows that the leader doesn't know its staleness only if it runs the stage's program.
+func TestRead_BlamesOnlyOwnLeaderForMissingStaleness(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := startLab(t, Options{Stage: 4, Nodes: 2})
+		run(t, l, "put x 1", "wait get x @n2 => 1", "sleep 20ms")
+		const read = "get x within 10ms @n2"
+
+		require.Contains(t, answer(t, l, read), "; not even the leader n1 knows how stale it is")
+
+		l.opt.Bin = "./mynode" // only after the start, because a lab in memory can't run another program
+		require.Regexp(t, `^error stale: n2 is \d+ ms old$`, answer(t, l, read))
+	})
+}
+
 func TestSend_PassesLinesAsTheyAre(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 2, Nodes: 2})

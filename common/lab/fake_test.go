@@ -70,6 +70,7 @@ func fakeProgram(h *host.Host, args []string) int {
 //	FAKE_EARLY    a file; the node that manages to delete it starts as if it had already timed out twice
 //	FAKE_KEYS     a string to report in the status instead of the number of keys
 //	FAKE_STALE    a staleness in milliseconds to report in the status
+//	FAKE_OMITS    a field to leave out of the status
 //	FAKE_LACKS    an operation to reject as unknown
 //	FAKE_GARBLES  an operation, a space, and the bytes to send instead of its response
 //	FAKE_CHANGE   how membership changes fail: slow (the first times out), late (additions time out), never (refused)
@@ -577,6 +578,7 @@ func (f *fake) status() map[string]any {
 		status["snapshot_index"] = f.snapshot
 		status["log_bytes"] = 4 << 20
 	}
+	delete(status, os.Getenv("FAKE_OMITS"))
 	return status
 }
 
