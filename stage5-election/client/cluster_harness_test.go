@@ -104,6 +104,20 @@ func (c *fakeCluster) refuseConnection(server string, after time.Duration, why s
 	}
 }
 
+// rejectClients makes every server act as if it had too many clients. It accepts each connection, and then responds
+// with an error that has ID 0.
+func (c *fakeCluster) rejectClients(message string) {
+	c.Dial = func(context.Context, string, string) (net.Conn, error) {
+		here, there := memnet.Pipe(api.MaxLine)
+		c.running.Go(func() {
+			defer there.Close()
+			api.NewLineReader(there).Next() // wait for the request, so that sending it can't fail
+			json.NewEncoder(there).Encode(api.Response{Error: api.Errorf(api.Unavailable, "%s", message)})
+		})
+		return here, nil
+	}
+}
+
 // makeUnreachable makes every attempt to dial server hang.
 func (c *fakeCluster) makeUnreachable(server string) {
 	c.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {

@@ -90,6 +90,9 @@ func reason(err *api.Error) string {
 		whatHappened, _, _ := strings.Cut(err.Message, ";")
 		return whatHappened
 	}
+	if refusal, ok := errors.AsType[*api.Error](err.Cause); ok {
+		return reason(refusal) // an error with ID 0 has closed the connection
+	}
 	if netErr, ok := errors.AsType[*net.OpError](err.Cause); ok {
 		return describe(netErr.Err) // leave out the addresses that an OpError would print
 	}

@@ -62,6 +62,19 @@ func TestProblems_EachReasonAppearsOnce(t *testing.T) {
 	})
 }
 
+func TestProblems_RefusalDoesNotSayToRetry(t *testing.T) {
+	rule.Is(t, "a failed call's error doesn't say to retry, even if a server said so when it refused the connection")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.rejectClients("too many clients; retry later")
+
+		_, _, err := c.Get(t.Context(), "k")
+
+		require.EqualError(t, err, "unavailable: no server could execute the request (gave up after 10s); "+
+			"n1, n2, n3, n4, n5: too many clients")
+	})
+}
+
 func TestProblems_AreListedInOrder(t *testing.T) {
 	rule.Is(t, "the order of the problems in a failed call's error doesn't vary from run to run")
 

@@ -123,6 +123,17 @@ func TestInit_ReportsRejectedConnection(t *testing.T) {
 	})
 }
 
+func TestInit_RefusalDoesNotSayToRetry(t *testing.T) {
+	rule.Is(t, "if init gives up on a node that has too many clients, it gives that reason and doesn't say to retry")
+
+	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
+		c.rejectClients("too many clients; retry later")
+
+		require.EqualError(t, c.initN1(), "unavailable: nothing changed (gave up after 10s); "+
+			"cannot reach n1 at its client address n1: too many clients")
+	})
+}
+
 func TestInit_ReportsNodesErrorImmediately(t *testing.T) {
 	rule.Is(t, "if a node accepts the connection but rejects the request, init returns the node's error immediately")
 
