@@ -117,8 +117,8 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 }
 
 func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
-	rule.Is(t, "while all the writes that a client may have pending are waiting for a majority, the leader still "+
-		"answers that client's stale reads")
+	rule.Is(t, "if a client cancels none of its writes, its stale reads don't queue behind its small writes that are "+
+		"waiting for a majority")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, addr := startLab(t)
@@ -248,7 +248,8 @@ func TestFailover_StallIsExplained(t *testing.T) {
 }
 
 func TestFailover_RefusedReadIsExplained(t *testing.T) {
-	rule.Is(t, "if the leader can't serve a read either, the lab says why instead of advising to ask another node")
+	rule.Is(t, "if a node refuses a stale read that not even the leader could serve, the lab says why instead of "+
+		"suggesting another node")
 
 	for lines, why := range map[string]string{
 		"restart n3 n4 n5; lead n5":                  "the leader n5 lacks entries that this client has seen",

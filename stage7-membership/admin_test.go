@@ -82,7 +82,8 @@ func TestStatus_NamesMembersThatWereNotAsked(t *testing.T) {
 }
 
 func TestStatus_ComparesMembersDespiteFrozenServer(t *testing.T) {
-	rule.Is(t, "status compares the nodes with the leader's members even if a frozen server uses up all of its time")
+	rule.Is(t, "the status command spots a node that isn't the member of that name, even if a frozen server uses up "+
+		"the command's timeout")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -97,8 +98,8 @@ func TestStatus_ComparesMembersDespiteFrozenServer(t *testing.T) {
 }
 
 func TestAdd_AbandonedOneBlamesNewNode(t *testing.T) {
-	rule.Is(t, "an add with a wrong peer address points to the new node, even if the leader abandons the change "+
-		"between two attempts")
+	rule.Is(t, "if an add has a wrong peer address, its error blames the new node, even if the leader abandons the "+
+		"change between two attempts")
 
 	// The leader abandons the change after ten election timeouts, and responds to an attempt after ten seconds at most.
 	for _, election := range []string{"900ms", "1s", "1100ms", "10s"} {
@@ -116,7 +117,7 @@ func TestAdd_AbandonedOneBlamesNewNode(t *testing.T) {
 }
 
 func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
-	rule.Is(t, "status shows that a node that has lost its disk isn't the member with its name, until it replaces it")
+	rule.Is(t, "status shows a wiped node as a non-member until the replace command has made it a member again")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -161,7 +162,8 @@ func TestStatus_SuggestsReplaceOnlyWithMajority(t *testing.T) {
 }
 
 func TestStatus_MarksRemovedNode(t *testing.T) {
-	rule.Is(t, "status says that a node has been removed, and still shows the role that the node believes it has")
+	rule.Is(t, "the lab's status says that a running node has been removed, and still shows the role that the node "+
+		"believes it has")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t)
@@ -391,7 +393,8 @@ func TestLab_WinnerThatRemovesItselfHasNotLost(t *testing.T) {
 }
 
 func TestLab_ConcludesNothingFromInterruption(t *testing.T) {
-	rule.Is(t, "after Ctrl-C, the lab doesn't take its unanswered status requests for news about the cluster")
+	rule.Is(t, "after Ctrl-C, the lab doesn't conclude from its canceled status requests that a node is down or isn't "+
+		"the leader")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, _ := startLab(t, "-election=1h")
@@ -461,7 +464,7 @@ func TestLab_LearnsFromMembersCommand(t *testing.T) {
 }
 
 func TestLab_NamesTermOfLostElection(t *testing.T) {
-	rule.Is(t, "the lab names the term in which a node was a candidate, not a later one that the replies told it about")
+	rule.Is(t, "if a candidate loses and learns of a later term, the lab still reports the term that it campaigned in")
 
 	synctest.Test(t, func(t *testing.T) {
 		l := startSlowLab(t)

@@ -71,8 +71,8 @@ func TestCluster_NeedsMajority(t *testing.T) {
 }
 
 func TestClient_WorksWithSlowCluster(t *testing.T) {
-	rule.Is(t, "if a commit takes over a second, every kind of request succeeds with generous timeouts, and each "+
-		"append is applied once")
+	rule.Is(t, "if the election timeout and the client's timeout are long enough, requests succeed even when a commit "+
+		"takes over a second, and each append is applied once")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, addr := startLab(t, "-election=5s")
@@ -112,8 +112,8 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 }
 
 func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
-	rule.Is(t, "while all the writes that a client may have pending are waiting for a majority, the leader still "+
-		"answers that client's stale reads")
+	rule.Is(t, "if a client cancels none of its writes, its stale reads don't queue behind its small writes that are "+
+		"waiting for a majority")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, addr := startLab(t, "-election=1h")

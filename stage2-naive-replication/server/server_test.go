@@ -479,7 +479,7 @@ func TestConn_AnswersPendingRequestBeforeLastError(t *testing.T) {
 }
 
 func TestTimeLimit_IsAtMostTenSeconds(t *testing.T) {
-	rule.Is(t, "a request gets exactly the timeout that it asks for, from a millisecond up to ten seconds")
+	rule.Is(t, "a request can ask for a timeout of up to ten seconds, and a longer one counts as ten seconds")
 
 	for ms, want := range map[uint64]time.Duration{
 		1:      time.Millisecond,

@@ -223,7 +223,7 @@ func TestWrite_StaysOnSomeNodesAfterTimeout(t *testing.T) {
 }
 
 func TestClose_FailsWaitingWrites(t *testing.T) {
-	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
+	rule.Is(t, "when a node is closed, each waiting call to Do returns with an unknown outcome, and later writes fail")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

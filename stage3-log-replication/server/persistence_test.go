@@ -72,7 +72,8 @@ func TestFollower_SavesTermWithoutEntries(t *testing.T) {
 
 func TestLeader_SendsEntriesAfterItsOwnSync(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a leader saves an entry before it sends it (Figure 2, persistent state)").
+		must := rule.New(t, "in this stage, the event loop saves before it sends anything, even a leader's new "+
+			"entries").
 			Given("n1", "the leader, waits for the fsync of put x 1")
 		c := newCluster(t, 3)
 		before := c.status("n2").LastIndex

@@ -265,7 +265,7 @@ func TestDecode_RejectsIncompleteSession(t *testing.T) {
 }
 
 func TestDecodeCommand_TakesEveryValidWrite(t *testing.T) {
-	rule.Is(t, "a node applies a committed command if and only if it's a write that it fully understands")
+	rule.Is(t, "a committed command counts as a write only if the node fully understands it")
 
 	for command, want := range map[string]bool{
 		`{"id":1,"op":"put","key":"k","value":"v"}`:     true,

@@ -189,7 +189,8 @@ func TestProblems_EndOfCallHidesNoReason(t *testing.T) {
 }
 
 func TestProblems_ClosingHidesNoReason(t *testing.T) {
-	rule.Is(t, "an attempt that Close ends before the call has noticed doesn't replace a server's earlier reason")
+	rule.Is(t, "if Close ends an attempt before it cancels the call, the error still gives the reason that the server "+
+		"gave earlier")
 
 	for _, cause := range []error{context.Canceled, errClosed} {
 		var p problems
@@ -284,7 +285,8 @@ func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
 }
 
 func TestProblems_EveryWaitingWriteSaysWhy(t *testing.T) {
-	rule.Is(t, "writes that wait for one session all say why there is none, and a later write gives its own reasons")
+	rule.Is(t, "if no session can be opened, every waiting write's error says why, and a write that starts after they "+
+		"have given up reports only what its own attempts found")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		var puts []<-chan result

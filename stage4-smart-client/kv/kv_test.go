@@ -147,7 +147,8 @@ func TestKeys_CanHaveAnyCharacter(t *testing.T) {
 // Concurrent requests are atomic.
 
 func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
-	must := rule.New(t, "a cas doesn't overwrite a value that was written while the cas was waiting for the lock").
+	must := rule.New(t, "a cas that expects a missing key fails if the key is created while the cas waits for the "+
+		"lock").
 		Given("client A", "sends a cas that expects no key, while another request holds the read lock")
 
 	s := New()
@@ -188,11 +189,10 @@ func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {
 }
 
 func TestCAS_UsesTreeOnlyUnderLock(t *testing.T) {
-	rule.Is(t, "a cas reads the key only under the lock, so its response shows the value that it compared")
+	rule.Is(t, "a cas reads the key only under the lock, so a cas that fails reports the value that it compared")
 
 	for _, expect := range []string{"x", "y"} {
-		must := rule.New(t, "a cas accesses the tree only while holding mu, and responds with the value that it "+
-			"compared").
+		must := rule.New(t, "a cas accesses the tree only while holding mu, even to build its response").
 			Given("key", `"x"`).
 			Given("cas", `expects %q, writes "z"`, expect)
 

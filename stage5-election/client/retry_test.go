@@ -330,7 +330,7 @@ func TestRetry_WaitsForServersToStart(t *testing.T) {
 }
 
 func TestRetry_ReconnectsToRestartedServers(t *testing.T) {
-	rule.Is(t, "calls succeed even though the only server that the client can reach keeps restarting")
+	rule.Is(t, "the client reconnects to a server each time that server restarts")
 
 	withCluster(t, []handler{acceptAll, nil}, func(t *testing.T, c *fakeCluster) {
 		for range 20 {

@@ -106,8 +106,8 @@ func TestCluster_Figure7(t *testing.T) {
 }
 
 func TestCluster_UncommittedEntryCanBeReplaced(t *testing.T) {
-	must := rule.New(t, "a deposed leader's entry is overwritten and never applied if a new leader commits a "+
-		"different entry at that index (§5.3)").
+	must := rule.New(t, "a deposed leader's uncommitted entry is overwritten and never applied if a new leader "+
+		"commits a different entry at that index (§5.3)").
 		Given("n1", "is cut off, and gets the command lost").
 		Given("then", "n2 becomes the leader, and gets the command kept; n1 comes back")
 	c, _ := newClusterWithLeader(t, 3)
@@ -184,7 +184,7 @@ func TestRejection_OfEarlierTermDoesNoHarm(t *testing.T) {
 }
 
 func TestCluster_CatchesUpWithoutHeartbeatPerEntry(t *testing.T) {
-	must := rule.New(t, "a follower that's far behind catches up in a few heartbeat intervals (§5.3)")
+	must := rule.New(t, "a follower that's far behind catches up much faster than one entry per heartbeat")
 	const missing = 100
 	must = must.Given("n1", "a new leader with %d entries of an earlier term", missing).
 		Given("n3", "has an empty log").

@@ -371,7 +371,8 @@ func TestClient_CanceledCallDoesNotDial(t *testing.T) {
 
 func TestClient_AbandonedRequestIsNeverSent(t *testing.T) {
 	withServer(t, func(t *testing.T, c *testClient) {
-		must := rule.Tell(t, "once a call has returned a definite error, its request is never sent")
+		must := rule.Tell(t,
+			"an attempt that is still queued when its call gives up is never sent, so that attempt's error is definite")
 		c.t = must // so that the harness's steps appear in the test's narration
 
 		rule.Say(must, "client calls\tput large, which fills the connection because the server doesn't read yet")

@@ -180,7 +180,8 @@ func TestWindow_WaitingWriteGivesUp(t *testing.T) {
 }
 
 func TestWindow_AdmittedWriteKeepsItsNumber(t *testing.T) {
-	rule.Is(t, "a write that is admitted just as it's canceled still gets its number, so that it can free its place")
+	rule.Is(t, "if a write is canceled just as it gets a place in the window, nextSeq still returns its sequence "+
+		"number, so that the caller can free that place")
 
 	withFullWindow(t, func(t *testing.T, s *session) {
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -324,8 +325,7 @@ func TestRetry_IgnoresLateResponse(t *testing.T) {
 }
 
 func TestSession_AppliesWritesExactlyOnce(t *testing.T) {
-	rule.Is(t, "each successful write is applied exactly once despite lost messages, duplicates and leader changes "+
-		"(§8)")
+	rule.Is(t, "no write is applied twice despite lost messages, duplicates and leader changes (§8)")
 
 	const clients, appends, keys = 32, 10, 4
 	m := newReplica()
@@ -558,15 +558,15 @@ func TestSession_OverlappingCallsAreIndependent(t *testing.T) {
 }
 
 func TestOutcome_KeepsOtherErrors(t *testing.T) {
-	rule.Is(t, "an attempt's error is returned unchanged, unless it says \"not applied\" and an earlier attempt may "+
-		"have been applied")
+	rule.Is(t,
+		"outcome returns an error unchanged, unless the error is definite and another attempt may have been applied")
 
 	for _, tc := range []struct {
 		code    string
 		unknown bool
 	}{{api.NotLeader, false}, {api.Timeout, false}, {api.Timeout, true}} {
-		must := rule.New(t, "if an attempt's error also describes the call as a whole, it's returned with all of its "+
-			"fields intact").
+		must := rule.New(t, "an attempt's error is returned with all of its fields intact, unless it's definite and "+
+			"an earlier attempt may have been applied").
 			Given("err.Code", "%s", tc.code).
 			Given("c.unknown", "%t", tc.unknown)
 		err := api.Error{Code: tc.code, Message: "injected error", Leader: "n2:7000", Cause: context.Canceled}
@@ -702,7 +702,8 @@ func TestSession_LastWriteStopsRegistration(t *testing.T) {
 }
 
 func TestSession_UnansweredRegisterIsReplaced(t *testing.T) {
-	rule.Is(t, "a register request that is never answered doesn't hold up writes until a canceled write's deadline")
+	rule.Is(t, "if a register request is never answered, the client sends another, even if the write that started it "+
+		"had a distant deadline")
 
 	ignoresRegister := func(r api.Request) *api.Response {
 		if r.Op == api.Register {
@@ -792,7 +793,7 @@ func TestSession_OpensAfterOutageUnderLoad(t *testing.T) {
 // When a client's session has expired (D§6.3).
 
 func TestSession_ExpiredSessionIsReplaced(t *testing.T) {
-	rule.Is(t, "a write whose first attempt finds its session expired is sent again in a new session")
+	rule.Is(t, "a write whose only attempt finds its session expired is sent again in a new session")
 
 	withCluster(t, []handler{failWith(api.Unavailable), expireSessions(), nil}, func(t *testing.T, c *fakeCluster) {
 		require.NoError(t, c.Put(t.Context(), "k", "v"))

@@ -205,8 +205,8 @@ func TestVote_NeedsUpToDateLog(t *testing.T) {
 					Given("candidate", "%s", terms(logOf(tt.candidate)))
 				requireVote(must, n, requestVote("n3", 9, tt.candidate), tt.want)
 
-				must = rule.New(must, "a voter adopts a candidate's newer term, "+
-					"but remains free to vote in that term if it rejects the candidate (§5.2)")
+				must = rule.New(must, "a voter that rejects a candidate of a newer term adopts that term, and remains "+
+					"free to vote in it (§5.2)")
 				n.requireRole(must, raft.Follower, 9)
 				must = must.Given("then", "another candidate asks in the same term, with the log 8 8 8 8 8")
 				requireVote(must, n, requestVote("n2", 9, "8 8 8 8 8"), !tt.want)
@@ -226,8 +226,8 @@ func TestVote_DeposedLeaderCountsItsOwnEntries(t *testing.T) {
 			must := must.Given("voter", "%s", terms(n.Entries(0))).Given("candidate", "%s", terms(logOf(candidate)))
 			requireVote(must, n, requestVote("n3", 9, candidate), reject)
 
-			must = rule.New(must, "a voter adopts a candidate's newer term, "+
-				"but remains free to vote in that term if it rejects the candidate (§5.2)")
+			must = rule.New(must, "a voter that rejects a candidate of a newer term adopts that term, and remains "+
+				"free to vote in it (§5.2)")
 			n.requireRole(must, raft.Follower, 9)
 			must = must.Given("then", "another candidate asks in the same term, with the log 8 8 8 8 8")
 			requireVote(must, n, requestVote("n2", 9, "8 8 8 8 8"), grant)
@@ -494,8 +494,8 @@ func TestElection_WinnersLogIsUpToDateWithMajority(t *testing.T) {
 // Our design: the details of an election.
 
 func TestVoteRequest_RepeatedUntilGranted(t *testing.T) {
-	must := rule.New(t,
-		"on the last tick of each heartbeat interval, a candidate requests only the votes that it's still missing").
+	must := rule.New(t, "every HeartbeatTicks ticks, a candidate repeats its request to each voter that hasn't "+
+		"granted its vote").
 		Given("n1", "candidate in term 1, with the votes of n1 and n2 out of five")
 
 	for _, interval := range []int{heartbeatTicks, 7} {

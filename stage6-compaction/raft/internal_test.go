@@ -297,8 +297,7 @@ func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
 }
 
 func TestCommit_CountsLeaderOnce(t *testing.T) {
-	must := rule.New(t, "the leader counts itself exactly once towards a majority, regardless of its own matchIndex "+
-		"(§5.3)")
+	must := rule.New(t, "the leader's own saved copy of an entry counts exactly once towards a majority (§5.3)")
 
 	for _, own := range []Index{0, 2} {
 		must := must.Given("n1", "matchIndex %d", own)
@@ -506,8 +505,8 @@ func TestAppendReply_UpdatesProgress(t *testing.T) {
 			rule.Equal(must, "n2's matchIndex", tt.want.matchIndex, p.matchIndex)
 			rule.Equal(must, "n2's nextIndex", tt.want.nextIndex, p.nextIndex)
 
-			must = rule.New(must, "sentIndex is the last entry that a follower has acknowledged or that is still in "+
-				"flight, and only a rejection lowers it")
+			must = rule.New(must, "sentIndex is the last entry in flight, or nextIndex-1 if there is none, and only a "+
+				"rejection lowers it")
 			requireProgress(must, r, "n2", tt.want)
 
 			r.Ready()

@@ -106,7 +106,7 @@ func TestFollower_ThatCatchesUpDelaysNoWrites(t *testing.T) {
 
 func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node saves an entry and applies it as soon as it's committed (§5.3)").
+		must := rule.New(t, "a node first saves an entry, and then applies it as soon as it's committed (§5.3)").
 			Given("cluster", "only n1, so the next Ready commits what it has saved").
 			Given("client", "put x 1")
 		c := newCluster(t, 1)

@@ -22,8 +22,9 @@ import (
 // Pipelining: several batches in flight at a time (D§10.2.2).
 
 // In virtual time, disks and processors are infinitely fast, so this test measures only network latency.
-func TestPipelining_MoreWritesOnSlowLinks(t *testing.T) {
-	rule.Is(t, "on slow links, a leader commits more writes if it doesn't wait for each batch's reply (D§10.2.2)")
+func TestPipelining_MoreWritesWithLongRoundTrips(t *testing.T) {
+	rule.Is(t, "when round trips are long, a busy leader commits more writes if it doesn't wait for each batch's "+
+		"reply (D§10.2.2)")
 
 	var without, with int
 	synctest.Test(t, func(t *testing.T) { without = writesPerSecond(t, 1) })

@@ -16,7 +16,8 @@ import (
 // Reads from any node's store.
 
 func TestRead_NeedsCommitIndex(t *testing.T) {
-	rule.Is(t, "a new leader or a restarted follower refuses stale reads until it knows what is committed (§8)")
+	rule.Is(t, "a new leader refuses stale reads until its no-op is committed (§8), and a restarted follower until it "+
+		"knows of at least one committed entry")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newFollowers(t, 3)

@@ -260,7 +260,8 @@ func TestSwitch_FailsAfterFailedSave(t *testing.T) {
 }
 
 func TestInstall_EachErrorIsPermanent(t *testing.T) {
-	rule.Is(t, "if a leader's snapshot can't be saved, the partial file is removed and all later saves fail")
+	rule.Is(t,
+		"if a follower can't save a snapshot from the leader, it removes the partial file, and all later saves fail")
 
 	install := installSnapshot(1, 10, 20, 30, 40)
 	for n := 1; ; n++ {
@@ -283,13 +284,14 @@ func TestInstall_EachErrorIsPermanent(t *testing.T) {
 }
 
 func TestSnapshot_SurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "while snapshots are taken and installed, no pair of disk failures loses anything that was saved")
+	rule.Is(t,
+		"while snapshots are taken and installed, whatever was saved survives any two power failures or I/O errors")
 
 	testFailures(t, snapshots, failures{afterRestart: 10, seeds: 1})
 }
 
 func TestSoak_SnapshotSurvivesAnyTwoFailures(t *testing.T) {
-	rule.Is(t, "snapshots lose nothing under any pair of disk failures, across many patterns of torn writes")
+	rule.Is(t, "snapshots survive any two power failures or I/O errors, across many patterns of torn writes")
 	soak.Only(t)
 
 	testFailures(t, snapshots, failures{afterRestart: 60, seeds: 10})

@@ -29,7 +29,7 @@ func TestPin_ClientStaysWithItsCluster(t *testing.T) {
 }
 
 func TestPin_ForgottenNodeDoesNotCount(t *testing.T) {
-	rule.Is(t, "a node left over from a dead cluster can't tie the client to that cluster just by responding first")
+	rule.Is(t, "a node left over from a dead cluster doesn't tie the client to that cluster by sending its member list")
 
 	forgotten := inCluster("dead", func(r api.Request) *api.Response {
 		if r.Kind() != api.Local {

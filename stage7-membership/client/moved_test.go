@@ -13,7 +13,8 @@ import (
 // How a client tracks membership changes (D§6.1).
 
 func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
-	rule.Is(t, "a member's new address can be recorded even if the member is already the leader at that address")
+	rule.Is(t, "the client can change a member's address even if that member is the leader and is reachable only at "+
+		"its new address")
 
 	follower := inCluster("ours", redirectTo("n3"))
 	withCluster(t, []handler{follower, follower, nil, nil, leadsAsN3("ours")}, func(t *testing.T, c *fakeCluster) {

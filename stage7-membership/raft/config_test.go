@@ -213,7 +213,7 @@ func TestConfiguration_Members(t *testing.T) {
 }
 
 func TestConfiguration_String(t *testing.T) {
-	must := rule.New(t, "the log and the trace describe each step of a membership change in the same words")
+	must := rule.New(t, "a configuration is printed the same way in a node's log messages and in a trace")
 
 	for want, c := range map[string]raft.Configuration{
 		"members none":                                {},

@@ -98,8 +98,8 @@ func TestJoint_EndCommitsWaitingEntries(t *testing.T) {
 
 // n3 is down, so if n1 and n3 became the only voters, nothing could be committed any more.
 func TestChange_WaitsForMajorityOfNewVoters(t *testing.T) {
-	must := rule.New(t, "a membership change waits until a majority of the new voters is up, and can be canceled "+
-		"until then")
+	must := rule.New(t, "before it enters joint consensus, a membership change waits for a majority of the new "+
+		"voters, and can be canceled during that wait")
 
 	for _, before := range []int{0, 2 * latest} { // ticks between n3's failure and the change
 		for _, cancel := range []bool{true, false} {
@@ -157,8 +157,8 @@ func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
 }
 
 func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
-	must := rule.New(t, "a membership change is abandoned after ten election timeouts without a majority of the new "+
-		"voters").
+	must := rule.New(t, "before joint consensus, a membership change is abandoned after ten election timeouts without "+
+		"a majority of the new voters").
 		Given("change", "from n1 n2 n3 to n1 n3, while n3 is silent")
 
 	for lastMoment, want := range map[string]raft.Configuration{
@@ -181,8 +181,8 @@ func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
 }
 
 func TestJoint_WaitBeginsOnceLearnersHaveCaughtUp(t *testing.T) {
-	must := rule.New(t, "a change waits up to ten election timeouts for a majority of the new voters, and that wait "+
-		"begins only once the learners have caught up").
+	must := rule.New(t, "before joint consensus, a change waits up to ten election timeouts for a majority of the new "+
+		"voters, counted from when the learners have caught up").
 		Given("change", "from n1 n2 n3 n4 to n4 n5, while n4 is silent").
 		Given("n5", "has a slow pass, and then a fast one")
 	n := newLeaderInChange(t, "n1 n2 n3 n4", "n4 n5")

@@ -225,7 +225,7 @@ func TestLearner_AbandonedWhenSnapshotKeepsStartingOver(t *testing.T) {
 }
 
 func TestLearner_PassContinuesAfterSnapshot(t *testing.T) {
-	must := rule.New(t, "a completed snapshot doesn't start a new pass, so the time that it took still counts").
+	must := rule.New(t, "the time that a learner spends receiving a snapshot counts towards its catch-up pass").
 		Given("n4", "takes an election timeout to get the snapshot, and no time for the rest of its pass")
 	n := newLeaderInChange(t, "n1 n2 n3", "n1 n2 n3 n4")
 	n.ack(3, "n2 n3")

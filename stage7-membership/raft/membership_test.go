@@ -160,8 +160,8 @@ func TestChange_Errors(t *testing.T) {
 // The steps of a change (§6).
 
 func TestChange_LeaderTakesNextStep(t *testing.T) {
-	rule.Is(t, "once a step of a membership change is committed, the leader appends only the entry for the next step "+
-		"(§6)")
+	rule.Is(t, "the leader takes a membership change one step at a time, and each step must be committed before the "+
+		"next begins (§6)")
 
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
@@ -300,9 +300,8 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 }
 
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
-	must := rule.New(t, "while a change is in progress, a leader accepts only the same request again or an early "+
-		"cancellation; once the change has finished, the leader accepts other changes, provided that it has "+
-		"committed an entry of its own term (D§4.1)")
+	must := rule.New(t, "a leader starts no other change until the current one is finished or canceled, and until it "+
+		"has committed an entry of its own term (D§4.1 and its erratum)")
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 

@@ -126,14 +126,16 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 		rule.Equal(replies, "the reply's PreVote", true, reply.RequestVoteReply.PreVote)
 		rule.Equal(must, "the reply's Granted", tt.want, reply.RequestVoteReply.Granted)
 
-		unchanged := rule.New(must, "a pre-vote changes neither the voter's vote nor its timer (D§9.6)")
+		unchanged := rule.New(must,
+			"answering a pre-vote request neither casts a vote nor restarts the voter's timer (D§9.6)")
 		rule.Equal(unchanged, "the saved state", hard, n.disk.hard)
 		requireTimerAt(unchanged, n, 20)
 	}
 }
 
 func TestPreVote_KeepsRoleAndLeader(t *testing.T) {
-	must := rule.New(t, "a node that grants a pre-vote keeps its role and its leader (D§9.6)")
+	must := rule.New(t,
+		"a node that grants a pre-vote to a sender in the same term keeps its role and its leader (D§9.6)")
 	follower := newFollower(t, 4, "", timed, longestTimeout)
 	follower.step(heartbeat("n2", 4))
 	follower.tick(electionTicks)

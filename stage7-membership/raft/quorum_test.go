@@ -10,7 +10,8 @@ import (
 // A leader steps down when it has lost its majority (D§6.2).
 
 func TestCheckQuorum_LeaderStaysWithMajority(t *testing.T) {
-	must := rule.New(t, "a leader keeps leading as long as it hears from a majority, counting itself (D§6.2)").
+	must := rule.New(t, "a leader passes the quorum check as long as it hears from a majority, counting itself "+
+		"(D§6.2)").
 		Given("ElectionTicks", "%d", electionTicks)
 
 	for size := 2; size <= 7; size++ {
@@ -54,8 +55,8 @@ func TestCheckQuorum_LeaderStepsDownWithoutMajority(t *testing.T) {
 }
 
 func TestCheckQuorum_SlowRepliesCount(t *testing.T) {
-	must := rule.New(t, "a leader keeps leading if its followers' replies arrive regularly, even when their delay "+
-		"grows beyond the election timeout (D§6.2)")
+	must := rule.New(t, "a leader passes the quorum check if its followers' replies arrive regularly, even when their "+
+		"delay grows beyond the election timeout (D§6.2)")
 	c, leader := newClusterWithLeader(t, 2, timed)
 	must = must.Given("ElectionTicks", "%d", electionTicks).
 		Given("n1", "leads two nodes; n2's replies arrive in order, but only one every two heartbeat intervals")

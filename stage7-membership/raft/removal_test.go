@@ -10,9 +10,8 @@ import (
 // Nodes that have been removed (§6, D§4.2.2).
 
 func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
-	must := rule.New(t,
-		"a leader that has appended its own removal doesn't count itself towards a majority, "+
-			"and steps down once its removal is committed (§6)").
+	must := rule.New(t, "a leader that has appended a final configuration without itself doesn't count itself towards "+
+		"a majority, and steps down once that entry is committed (§6)").
 		Given("n1", "has appended the voters n2 n3 as entry 3, and then a command")
 	n := newLeaderOf(t, joint("n1 n2 n3", "n2 n3"))
 	n.ack(2, "n2 n3")

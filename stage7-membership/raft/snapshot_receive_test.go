@@ -64,9 +64,8 @@ func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
 }
 
 func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
-	must := rule.New(t,
-		"in whatever order chunks arrive, a follower keeps a chunk only if it's the next part of the newest snapshot "+
-			"(Figure 13)")
+	must := rule.New(t, "in whatever order one leader's chunks arrive, a follower keeps a chunk only if it's the next "+
+		"part of the newest snapshot that it has seen (Figure 13)")
 	s := snapshotAt(5, 2)
 	// These return the chunk between two offsets of a 10-byte snapshot.
 	older := func(from, to int) raft.Message { return chunk(snapshotAt(4, 1), "t4 bytes %d to %d", from, to) }
@@ -256,8 +255,8 @@ func TestInstallSnapshot_KeepsLogWithLastEntry(t *testing.T) {
 }
 
 func TestInstallSnapshot_LateOneChangesNothing(t *testing.T) {
-	must := rule.New(t,
-		"a late snapshot undoes nothing on a follower, which replies that it needs no more chunks (Figure 13, rule 6)")
+	must := rule.New(t, "a follower that has already committed everything in a snapshot keeps its log and commit "+
+		"index, and replies that it needs no more chunks (Figure 13, rule 6)")
 
 	for _, s := range []raft.Snapshot{snapshotAt(2, 1), snapshotAt(4, 2), snapshotAt(0, 0)} {
 		n := newFollowerWithCommit(t, "1 1 2 2", 4)
@@ -319,8 +318,8 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 // Our design: chunks that a follower discards.
 
 func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
-	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a chunk of an older snapshot "+
-		"whose last entry is beyond the end of the follower's log").
+	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a late chunk of the same "+
+		"leader's previous snapshot, unless it already has that snapshot's entries").
 		Given("n1", "has 4 bytes of the snapshot 9@2")
 	n := newFollowerWithCommit(t, "1 1 1", 1)
 	n.step(sentBy("n2", "t4 snapshot 9@2, 4 bytes from 0"))

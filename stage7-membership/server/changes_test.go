@@ -39,7 +39,8 @@ func TestChange_AddsRemovesAndReplacesMembers(t *testing.T) {
 }
 
 func TestChange_LeaderCanRemoveItself(t *testing.T) {
-	rule.Is(t, "a leader that removes itself is replaced within an election timeout and causes no disruption (§6)")
+	rule.Is(t, "a leader that removes itself hands over without waiting for an election timeout (D§3.10), and doesn't "+
+		"disturb its successor (§6)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)

@@ -125,8 +125,8 @@ func TestElection_NeedsMoreThanHalf(t *testing.T) {
 }
 
 func TestLeader_StepsDownWithoutMajority(t *testing.T) {
-	rule.Is(t, "a leader that is cut off from the majority steps down and fails its pending writes and "+
-		"linearizable reads (D§6.2)")
+	rule.Is(t, "a leader that is cut off from the majority steps down, rejects its pending linearizable reads, and "+
+		"reports an unknown outcome for its pending writes (D§6.2)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 5, withElections)

@@ -25,7 +25,8 @@ import (
 // Recovering from the loss of a majority.
 
 func TestRecover_MakesSeparateCluster(t *testing.T) {
-	rule.Is(t, "recover turns one node into a new cluster that keeps its data and shuts out the old nodes and clients")
+	rule.Is(t, "recover turns one node into a new cluster with only that node's data, and shuts out the old nodes and "+
+		"any client that knows the old cluster's ID")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)
@@ -56,8 +57,8 @@ func TestRecover_MakesSeparateCluster(t *testing.T) {
 }
 
 func TestRecover_IsAtomicInAnyState(t *testing.T) {
-	must := rule.New(t, "whatever a node did last, and whenever recover crashes, the node is either unchanged or the "+
-		"only member of a new cluster, and it keeps its whole log")
+	must := rule.New(t, "if recover crashes at any point, the node is either unchanged or the only member of a new "+
+		"cluster, and it keeps its whole log")
 
 	lostElections := input{"two lost elections", func(s *script) { s.campaign(); s.campaign() }}
 	for _, last := range append(messages, lostElections) {

@@ -78,8 +78,8 @@ func TestTransfer_FailureStopsWritesOnce(t *testing.T) {
 }
 
 func TestTransfer_ToDeadNodeDelaysNoWrites(t *testing.T) {
-	rule.Is(t, "the leader rejects a transfer to a disconnected node without blocking writes, and a follower that "+
-		"gets such a request just redirects the client")
+	rule.Is(t, "once its connection to a node has closed, the leader rejects a transfer to it without blocking "+
+		"writes, and a follower just redirects such a request")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, withElections)

@@ -303,7 +303,7 @@ func TestWrite_RejectedOneDoesNotCountAsUncommitted(t *testing.T) {
 }
 
 func TestClose_FailsWaitingWrites(t *testing.T) {
-	rule.Is(t, "a node that stops tells each waiting client that the outcome is unknown, and accepts no more writes")
+	rule.Is(t, "when a node is closed, each waiting call to Do returns with an unknown outcome, and later writes fail")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -392,7 +392,8 @@ func TestLeader_ProposesOnlyWhatItCanApply(t *testing.T) {
 		{put(strings.Repeat("\xff", api.MaxKey), "1"), api.BadRequest, "invalid UTF-8"}, // too long if it were repaired
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			must := rule.New(t, "a leader rejects a write that it couldn't apply, even if it didn't come from the network").
+			must := rule.New(t, "a leader rejects a malformed write before it reaches the log, even if Do is called "+
+				"directly").
 				Given("the write's fault", "%s", test.reason)
 			c := newCluster(t, 3)
 			last := c.status("n1").LastIndex
