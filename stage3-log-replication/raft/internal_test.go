@@ -140,7 +140,7 @@ func TestAppendEntries_KeepsArrayOfDeletedEntries(t *testing.T) {
 
 func TestFindConflict_SkipsNewerTerms(t *testing.T) {
 	must := rule.New(t, "the search for where two logs may match skips entries with a newer term than the other log's "+
-		"entry (§5.3)")
+		"entry (a variant of §5.3)")
 
 	for _, tt := range []struct {
 		log       []Term

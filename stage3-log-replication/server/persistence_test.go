@@ -192,7 +192,7 @@ func TestFollower_AppliesNothingAfterDiskError(t *testing.T) {
 // A node after a restart.
 
 func TestNode_RestartsAsFollower(t *testing.T) {
-	rule.Is(t, "a leader restarts as a follower and keeps its term and its log (§5.2)")
+	rule.Is(t, "a leader restarts as a follower and keeps its term and its log (§5.2, D§3.8)")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)

@@ -31,9 +31,9 @@ func TestAppendEntries_ReceiverSteps(t *testing.T) {
 			"accepts (Figure 2, AppendEntries, rule 5)"}
 		covered = appendRules{commit: "a follower doesn't advance commitIndex past the last index that the " +
 			"leader's message covers (Figure 2, AppendEntries, rule 5)"}
-		monotonic = appendRules{commit: "commitIndex never decreases (Figure 2, AppendEntries, rule 5)"}
+		monotonic = appendRules{commit: "commitIndex never decreases (Figure 2, state)"}
 		behind    = appendRules{commit: "a follower's commitIndex doesn't change if the leader's message ends at an " +
-			"earlier index (Figure 2, AppendEntries, rule 5)"}
+			"earlier index (Figure 2, state)"}
 	)
 	for _, tt := range []appendCase{
 		// A follower that commits too early would refuse the entries in later cases, which would hide its mistake.
@@ -376,7 +376,7 @@ func TestAppendEntries_ExactReady(t *testing.T) {
 		older = "a follower replies to a message from an older term with a zero-valued AppendEntriesReply " +
 			"(Figure 2, AppendEntries, rule 1)"
 		hint = "if the consistency check fails, the reply echoes PrevLogIndex, and its hint is the follower's last " +
-			"entry whose index is at most PrevLogIndex and whose term is at most PrevLogTerm (§5.3)"
+			"entry whose index is at most PrevLogIndex and whose term is at most PrevLogTerm (a variant of §5.3)"
 		acked = "a successful reply has no hint, and acknowledges the last index that the message covers (§5.3)"
 		saved = "before it replies, a follower saves only the entries that it didn't already have " +
 			"(Figure 2, AppendEntries, rules 3 and 4)"

@@ -228,7 +228,7 @@ func TestCluster_SkipsEntriesThatCannotMatch(t *testing.T) {
 
 func TestRejection_SkipsEntriesThatCannotMatch(t *testing.T) {
 	must := rule.New(t, "when a batch is rejected, the leader backs up to the last entry in its log whose index and "+
-		"term are no higher than the hint's (§5.3)")
+		"term are no higher than the hint's (a variant of §5.3)")
 
 	for _, tt := range []struct {
 		log       string // the leader's log, without its no-op

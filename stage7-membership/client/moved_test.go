@@ -10,7 +10,7 @@ import (
 	"raftworkbook/stage7-membership/api"
 )
 
-// How a client tracks membership changes (D§6.1).
+// How a client tracks membership changes (a problem posed in D§6.1).
 
 func TestMove_FindsLeaderAtNewAddress(t *testing.T) {
 	rule.Is(t, "the client can change a member's address even if that member is the leader and is reachable only at "+

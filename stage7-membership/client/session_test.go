@@ -832,7 +832,7 @@ func TestSession_ExpiredRetryIsUnknown(t *testing.T) {
 // If the write combined its old session's sequence number with the new session's ID, the servers could mistake it for a
 // retry of another write, and acknowledge it without applying it.
 func TestSession_WaitingWriteSurvivesReplacement(t *testing.T) {
-	rule.Is(t, "a write that waits for room in the window while its session is replaced is still applied (§8)")
+	rule.Is(t, "a write that waits for room in the window while its session is replaced is still applied (D§6.3)")
 
 	m := newReplica()
 	var expired atomic.Bool

@@ -511,7 +511,7 @@ func (n *node) step(m raft.Message) []raft.Message {
 	n.Step(copyMessage(m))
 
 	if after := n.Status().CommitIndex; after < before { // catch this here, before it causes a confusing panic in Ready
-		rule.New(n.t, "commitIndex never decreases, even if a message arrives late (Figure 2, AppendEntries, rule 5)").
+		rule.New(n.t, "commitIndex never decreases, even if a message arrives late (Figure 2, state)").
 			Given(n.options.ID+" gets", "%v", m).
 			Fatalf("its commitIndex went from %d to %d; it must stay %[1]d", before, after)
 	}

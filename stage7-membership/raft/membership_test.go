@@ -113,7 +113,8 @@ func TestChange_BeginsWithOldVoters(t *testing.T) {
 }
 
 func TestChange_Errors(t *testing.T) {
-	rule.Is(t, "a leader must commit in its own term before it starts a change, and changes can't overlap (D§4.1)")
+	rule.Is(t, "a leader must commit in its own term before it starts a change, and changes can't overlap "+
+		"(D§4.1 and its erratum)")
 
 	rules := map[error]string{
 		raft.ErrNotLeader: "only the leader can start a membership change (§6)",

@@ -91,7 +91,7 @@ func TestStep_HigherTermMakesFollower(t *testing.T) {
 }
 
 func TestStep_HigherTermClearsLeader(t *testing.T) {
-	must := rule.New(t, "a node forgets its leader when it learns of a newer term (§5.1)").
+	must := rule.New(t, "a node forgets its leader when it learns of a newer term (D§6.2)").
 		Given("n1", "gets a heartbeat from n2 in term 2")
 	n := newFollower(t, 1, "")
 	n.step(heartbeat("n2", 2))

@@ -36,7 +36,8 @@ func TestReady_SavesNewerTerm(t *testing.T) {
 }
 
 func TestReady_FollowerSavesBeforeReplying(t *testing.T) {
-	must := rule.New(t, "a follower saves new entries before it replies, even if they replace old ones (§5.3)")
+	must := rule.New(t,
+		"a follower saves new entries before it replies, even if they replace old ones (Figure 2, state)")
 
 	for _, tt := range []struct {
 		log  string

@@ -30,7 +30,7 @@ func TestRemovedLeader_LeadsUntilCommit(t *testing.T) {
 	n.requireRole(must, raft.Follower, 2)
 	rule.Equal(must, "commitIndex", 3, n.Status().CommitIndex)
 
-	must = rule.New(must, "a node doesn't start elections once it knows that its removal is committed (§6)")
+	must = rule.New(must, "a node doesn't start elections once it knows that its removal is committed (D§4.2.2)")
 	requireSent(must, n.tick(2*latest))
 }
 

@@ -44,8 +44,7 @@ func TestInstallSnapshot_WaitsForLastChunk(t *testing.T) {
 }
 
 func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
-	must := rule.New(t, "a follower accepts a snapshot chunk only if it begins where the data received so far ends "+
-		"(Figure 13, rule 3)")
+	must := rule.New(t, "a follower accepts a snapshot chunk only if it begins where the data received so far ends")
 	s := snapshotAt(5, 2)
 	lastChunkAt := func(offset int) raft.Message {
 		m := chunk(s, "t4 bytes 8 to 10")
@@ -143,7 +142,7 @@ func TestInstallSnapshot_StartsAgainInNewTerm(t *testing.T) {
 
 // Sending a snapshot may take longer than an election timeout.
 func TestInstallSnapshot_ResetsElectionTimer(t *testing.T) {
-	must := rule.New(t, "a snapshot chunk acts as a heartbeat if and only if it's from the current leader (§5.2)")
+	must := rule.New(t, "a snapshot chunk acts as a heartbeat if and only if it's from the current leader (Figure 13)")
 
 	for name, m := range map[string]raft.Message{
 		"chunk":                sentBy("n2", "t4 snapshot 5@2, 4 bytes from 0"),

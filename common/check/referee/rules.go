@@ -5,7 +5,7 @@ import "fmt"
 // The rules of Raft that the referee enforces. Every verdict cites one of them, unless it concerns the core's
 // interface.
 var (
-	saveFirst      = figure2("state", 1, "§5.2")
+	saveFirst      = figure2("state", 1, "D§3.8")
 	applyCommitted = figure2("all servers", 1, "§5.3")
 	adoptTerm      = figure2("all servers", 2, "§5.1")
 

@@ -229,7 +229,7 @@ func TestInstallSnapshot_OfOlderTermIsRejected(t *testing.T) {
 }
 
 func TestInstallSnapshot_CountsAsHeartbeat(t *testing.T) {
-	must := rule.New(t, "a snapshot from the leader counts as a heartbeat, even if it isn't needed (§5.2)")
+	must := rule.New(t, "a snapshot from the leader counts as a heartbeat, even if it isn't needed (Figure 13)")
 
 	for _, s := range []raft.Snapshot{snapshotAt(5, 2), snapshotAt(1, 1)} {
 		m := install(4, s)

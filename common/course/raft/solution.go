@@ -233,7 +233,7 @@ func (r *Raft) Step(m Message) {
 }
 
 // stepDown makes this node a follower with no known leader. If it is already a follower, its timer keeps running, so
-// that a candidate that can't win doesn't delay the election of one that can (§5.2).
+// that a candidate that can't win doesn't delay the election of one that can (Figure 2, followers, rule 2).
 func (r *Raft) stepDown() {
 	if r.role != Follower {
 		r.resetElectionTimer()
@@ -543,7 +543,8 @@ func (r *Raft) sendSnapshot(to string) {
 	r.nextIndex[to] = r.snapshot.LastIncludedIndex + 1
 }
 
-// handleInstallSnapshot implements the receiver's rules in Figure 13, except for the rules about chunks.
+// handleInstallSnapshot implements the receiver's rules in Figure 13, except for the rules about chunks. It also goes
+// on to rule 8 where the figure stops after rule 6.
 func (r *Raft) handleInstallSnapshot(m Message, request InstallSnapshot) InstallSnapshotReply {
 	// 1. Reject a request from an older term.
 	if m.Term < r.currentTerm {
@@ -573,6 +574,7 @@ func (r *Raft) install(s Snapshot) {
 	r.snapshot = s
 
 	// 8. Reset the state machine. The snapshot also replaces the log on disk, so the kept entries are saved again.
+	// Figure 13 skips this rule if rule 6 applied, but it's safe even then, as the snapshot ends beyond commitIndex.
 	r.installed = &s
 	r.commitIndex = s.LastIncludedIndex
 	r.lastApplied = s.LastIncludedIndex
