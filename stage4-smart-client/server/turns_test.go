@@ -21,8 +21,8 @@ import (
 // Most tests deliver one message and let the node settle. A busy node finds several in its inbox, and their effects
 // share one Ready. This test tries every pair of messages in every situation, using the lists below.
 func TestTurn_SavesEverythingThatItPromises(t *testing.T) {
-	must := rule.New(t, "even if it handles several messages in one turn, a node saves its term, vote and log before "+
-		"it replies, so they survive a power failure (Figure 2, persistent state)")
+	must := rule.New(t, "even if it handles several messages in one turn, a node saves its term and log before it "+
+		"replies, so they survive a power failure (Figure 2, persistent state)")
 
 	for _, situation := range situations {
 		inputs := slices.Concat(messages, situation.replies)
