@@ -70,6 +70,30 @@ func TestAckedRound_RisesWithoutReads(t *testing.T) {
 	}
 }
 
+// A busy leader may skip heartbeats, but the server's staleness bounds still depend on new rounds.
+func TestAckedRound_RisesWhileLeaderIsBusy(t *testing.T) {
+	must := rule.New(t, "a leader keeps beginning new rounds while it's busy sending entries").
+		Given("n1", "leads three nodes, and gets a command after every tick").
+		Given("HeartbeatTicks", "%d", heartbeatTicks)
+	c, leader := newClusterWithLeader(t, 3)
+
+	const patience = 2 * heartbeatTicks // one interval to begin a round, and one for an AppendEntries to carry it
+	for range 3 {
+		before := leader.AckedRound()
+		for range patience {
+			c.tick(1)
+			c.propose("n1", "a")
+		}
+
+		if acked := leader.AckedRound(); acked <= before {
+			must.Given("before", "AckedRound is %d", before).
+				Given("then", "%d ticks pass, and all messages arrive", patience).
+				Fatalf("AckedRound is %d, and the highest round sent is %d; n1 must begin a new round at least every "+
+					"HeartbeatTicks, and send it with its entries or in a heartbeat", acked, lastRound(c))
+		}
+	}
+}
+
 func TestAckedRound_NeedsMajority(t *testing.T) {
 	must := rule.New(t, "AckedRound advances to a round only once more than half of all nodes have acknowledged it "+
 		"(D§6.4)")

@@ -145,9 +145,10 @@ type AppendEntries struct {
 	PrevLogTerm  Term    `json:"prev_term"`
 	Entries      []Entry `json:"entries,omitempty"`
 	LeaderCommit Index   `json:"commit"`
-	// Round is needed only for linearizable reads, so you can leave it at 0 until that step. The leader groups its
-	// messages into rounds, numbered from 1, and the number never decreases within a term. The follower echoes the
-	// number in its reply, which proves that it hadn't seen a newer term when this round arrived.
+	// Round is needed only for linearizable reads and staleness bounds, so you can leave it at 0 until the step on
+	// reads. The leader groups its messages into rounds, numbered from 1, and the number never decreases within a term.
+	// The follower echoes the number in its reply, which proves that it hadn't seen a newer term when this round
+	// arrived.
 	Round uint64 `json:"round,omitzero"`
 }
 
