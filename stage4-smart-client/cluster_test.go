@@ -117,8 +117,8 @@ func TestClient_WorksWithSlowCluster(t *testing.T) {
 }
 
 func TestClient_WaitingWritesLeaveRoomForReads(t *testing.T) {
-	rule.Is(t, "if a client cancels none of its writes, its stale reads don't queue behind its small writes that are "+
-		"waiting for a majority")
+	rule.Is(t, "as long as none of a client's writes is canceled or times out, its stale reads don't queue behind "+
+		"its small writes that are waiting for a majority")
 
 	synctest.Test(t, func(t *testing.T) {
 		l, addr := startLab(t)

@@ -285,8 +285,8 @@ func TestProblems_WriteSaysWhyItHasNoSession(t *testing.T) {
 }
 
 func TestProblems_EveryWaitingWriteSaysWhy(t *testing.T) {
-	rule.Is(t, "if no session can be opened, every waiting write's error says why, and a write that starts after they "+
-		"have given up reports only what its own attempts found")
+	rule.Is(t, "if no session can be opened, every waiting write's error says why, and once they have all given up, "+
+		"the next write doesn't inherit their reasons")
 
 	withCluster(t, []handler{nil}, func(t *testing.T, c *fakeCluster) {
 		var puts []<-chan result

@@ -146,7 +146,7 @@ func TestCommit_CountsNothingFromEarlierTerm(t *testing.T) {
 	c.heartbeats(4)
 	requireUncommitted(must, c, b)
 
-	must = rule.New(must, "a leader ignores replies to requests that it sent in an earlier term (§5.1)").
+	must = rule.New(must, "a leader ignores replies to requests that it sent in an earlier term").
 		Given("then", "copies of n2's replies of term 1 arrive")
 	for _, m := range c.repliesOf("n2") {
 		c.deliverAgain([]raft.Message{m})

@@ -157,8 +157,8 @@ func TestJoint_BeginsWhenNewMajorityIsReady(t *testing.T) {
 }
 
 func TestJoint_AbandonedWithoutNewMajority(t *testing.T) {
-	must := rule.New(t, "before joint consensus, a membership change is abandoned after ten election timeouts without "+
-		"a majority of the new voters").
+	must := rule.New(t, "once any learners have caught up, a leader abandons a membership change if it waits ten "+
+		"election timeouts for the majority of new voters that it needs to enter joint consensus").
 		Given("change", "from n1 n2 n3 to n1 n3, while n3 is silent")
 
 	for lastMoment, want := range map[string]raft.Configuration{

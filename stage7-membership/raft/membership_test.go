@@ -301,8 +301,8 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 }
 
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
-	must := rule.New(t, "a leader starts no other change until the current one is finished or canceled, and until it "+
-		"has committed an entry of its own term (D§4.1 and its erratum)")
+	must := rule.New(t, "a leader starts a new membership change only if the previous one has ended and it has "+
+		"committed an entry of its own term (D§4.1 and its erratum)")
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 

@@ -317,8 +317,8 @@ func TestReady_SnapshotThenEntries(t *testing.T) {
 // Our design: chunks that a follower discards.
 
 func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
-	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a late chunk of the same "+
-		"leader's previous snapshot, unless it already has that snapshot's entries").
+	must := rule.New(t, "while a follower is receiving a snapshot, it doesn't reply to a late chunk of an older "+
+		"snapshot that was sent in the same term, unless it already has that snapshot's entries").
 		Given("n1", "has 4 bytes of the snapshot 9@2")
 	n := newFollowerWithCommit(t, "1 1 1", 1)
 	n.step(sentBy("n2", "t4 snapshot 9@2, 4 bytes from 0"))

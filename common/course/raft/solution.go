@@ -543,8 +543,9 @@ func (r *Raft) sendSnapshot(to string) {
 	r.nextIndex[to] = r.snapshot.LastIncludedIndex + 1
 }
 
-// handleInstallSnapshot implements the receiver's rules in Figure 13, except for the rules about chunks. It also goes
-// on to rule 8 where the figure stops after rule 6.
+// handleInstallSnapshot implements the receiver's rules in Figure 13, except for the rules about chunks. There is one
+// other difference. If the log contains the snapshot's last entry, the figure stops after rule 6, whereas install also
+// resets the state machine (rule 8).
 func (r *Raft) handleInstallSnapshot(m Message, request InstallSnapshot) InstallSnapshotReply {
 	// 1. Reject a request from an older term.
 	if m.Term < r.currentTerm {
