@@ -215,8 +215,8 @@ func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
 		"index stored on a majority of nodes, counting the leader (§5.3)")
 	r := newBareLeader(5, 1, entries(1, 1, 1, 1, 1, 1)...)
 
-	unconfirmed := rule.New(t, "the leader counts a follower's entries only up to its matchIndex, because nextIndex is "+
-		"a guess and entries in flight can get lost (§5.3)").
+	unconfirmed := rule.New(t, "the leader counts a follower's entries only up to its matchIndex, because nextIndex "+
+		"is a guess and entries in flight can get lost (§5.3)").
 		Given("followers", "matchIndex 0, nextIndex 5, sentIndex 5")
 	requireCommit(unconfirmed, r, 0)
 

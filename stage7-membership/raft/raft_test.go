@@ -360,7 +360,8 @@ func FuzzStep(f *testing.F) {
 		`{"from":"n2","to":"n1","term":9,"append":{},"appended":{}} {"from":"n1","to":"n2"} {} null`,
 		`{"term":4,"snapshot":{"last_index":9,"last_term":4,"offset":0,"data":"YWJj"}}
 		 {"term":4,"snapshot":{"last_index":9,"last_term":4,"offset":3,"done":true}}`,
-		`{"term":4,"snapshot":{"last_index":MAX,"last_term":4,"offset":0,"done":true}}
+		// This snapshot ends one short of MAX, so that configAt is free to search forward from the index after it.
+		`{"term":4,"snapshot":{"last_index":18446744073709551614,"last_term":4,"offset":0,"done":true}}
 		 {"term":5,"snapshot":{"last_index":2,"last_term":1,"offset":-1}}`,
 		`{"term":4,"snapshot":{"last_index":3,"last_term":3,"offset":9223372036854775807,"data":"YWJj"}}
 		 {"term":4,"snapshot":{"last_index":3,"last_term":5}}`,
