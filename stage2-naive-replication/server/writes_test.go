@@ -258,17 +258,14 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 
 func TestWrite_ProposesEncodedCommand(t *testing.T) {
 	must := rule.New(t, "the leader replicates the encoded command rather than the original request").
-		Given("request", "an append with Concurrent, which encodeCommand leaves out")
+		Given("request", "an append with Concurrent, which encodeCommand leaves out").
+		Given("n1", "is stopping, but must still propose the write")
 	n := newManualNode("n1", "n1")
+	n.cancel()
 	r := appendX
 	r.Concurrent = true
 
-	contend.InOrder(&n.mu, func() { n.write(r, time.Now().Add(time.Hour)) }, func() {
-		n.locked(func() { // stop the node, so that write returns while its entry is still in the core
-			n.cancel()
-			n.wake()
-		})
-	})
+	n.write(r, time.Now().Add(time.Hour))
 
 	rd, _ := n.core.Ready()
 	rule.Equal(must, "the number of proposed entries", 1, len(rd.Committed))

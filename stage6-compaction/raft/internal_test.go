@@ -398,10 +398,12 @@ func TestReplicate_SendsWhatFollowerLacks(t *testing.T) {
 
 func TestReplicate_ReachesEachFollowerInOrder(t *testing.T) {
 	must := rule.New(t, "a heartbeat reaches all other nodes, always in the same order (§5.2)").
-		Given("nodes", "n1 to n9 in r.config.nodes; n1 is the leader, and only n2 needs a new batch").
+		Given("nodes", "n1 to n9 in r.config.nodes; n1 is the leader").
+		Given("followers", "n2 needs a batch, n3 has every entry, and the others have a batch in flight").
 		Given("heartbeatDue", "true")
 	r := newBareLeader(9, 1, entries(1, 1)...)
 	r.progress["n2"] = &progress{nextIndex: 1}
+	r.progress["n3"] = &progress{matchIndex: 1, nextIndex: 2, sentIndex: 1}
 	r.heartbeatDue = true
 
 	r.replicate()

@@ -64,7 +64,7 @@ func TestInstallSnapshot_IgnoresChunkAfterGap(t *testing.T) {
 
 func TestInstallSnapshot_ChunksInAnyOrder(t *testing.T) {
 	must := rule.New(t, "in whatever order one leader's chunks arrive, a follower keeps a chunk only if it's the next "+
-		"part of the newest snapshot that it has seen (Figure 13)")
+		"part of the newest snapshot that it has seen (a variant of Figure 13)")
 	s := snapshotAt(5, 2)
 	// These return the chunk between two offsets of a 10-byte snapshot.
 	older := func(from, to int) raft.Message { return chunk(snapshotAt(4, 1), "t4 bytes %d to %d", from, to) }
