@@ -14,7 +14,10 @@ import (
 type mention struct {
 	name    string
 	section string // the heading above it
+	rest    string // the text between it and the next heading
 }
+
+var nextHeading = regexp.MustCompile(`(?m)^##`)
 
 // readChapter returns the exercises that a stage's chapter assigns and its headings, both in order of appearance.
 func readChapter(s stages.Stage) (all []mention, headings []string, err error) {
@@ -25,7 +28,9 @@ func readChapter(s stages.Stage) (all []mention, headings []string, err error) {
 	command := regexp.MustCompile(fmt.Sprintf(`make learn STAGE=%d EX=(\w+)`, s.Number))
 
 	section := ""
+	unread := string(text)
 	for line := range strings.Lines(string(text)) {
+		unread = unread[len(line):]
 		if strings.HasPrefix(line, "##") {
 			section = strings.Trim(line, "# \n")
 			headings = append(headings, section)
@@ -34,7 +39,7 @@ func readChapter(s stages.Stage) (all []mention, headings []string, err error) {
 			continue
 		}
 		for _, match := range command.FindAllStringSubmatch(line, -1) {
-			all = append(all, mention{name: match[1], section: section})
+			all = append(all, mention{name: match[1], section: section, rest: nextHeading.Split(unread, 2)[0]})
 		}
 	}
 	return all, headings, nil
@@ -56,6 +61,37 @@ func (e Exercise) Reading() string {
 		}
 	}
 	return chapter
+}
+
+// SpoilerWarning returns a sentence that tells the reader where to stop reading, if the section that assigns the
+// exercise goes on to quote the stage's solution. Otherwise it returns "".
+func (e Exercise) SpoilerWarning() string {
+	all, _, _ := readChapter(e.Stage) // the exercise should work even if the chapter is missing
+	i := slices.IndexFunc(all, func(m mention) bool { return m.name == e.Name })
+	solution, err := e.Solution()
+	if i < 0 || err != nil || !quotes(all[i].rest, solution.Text()) {
+		return ""
+	}
+
+	const stop = `at this exercise's "Write it yourself" line, because our code follows it.`
+	if len(e.sections) == 0 { // Reading names only this section
+		return "Stop " + stop
+	}
+	return fmt.Sprintf(`In "%s", stop %s`, all[i].section, stop)
+}
+
+var goListing = regexp.MustCompile("(?s)```go\n(.*?)```")
+
+// quotes reports whether one of the Go listings in text consists only of lines from code, and of "..." for the lines
+// that it leaves out.
+func quotes(text, code string) bool {
+	isForeign := func(line string) bool {
+		line = strings.TrimSpace(line)
+		return line != "..." && !strings.Contains(code, line)
+	}
+	return slices.ContainsFunc(goListing.FindAllStringSubmatch(text, -1), func(listing []string) bool {
+		return !slices.ContainsFunc(strings.Split(listing[1], "\n"), isForeign)
+	})
 }
 
 // checkChapter checks that the chapter assigns exactly these exercises, in this order, and contains the sections that

@@ -55,6 +55,29 @@ func TestReading_NamesSectionsOfChapter(t *testing.T) {
 	assert.ErrorContains(t, checkChapter(e.Stage, all), `has no section "A renamed section"`)
 }
 
+func TestSpoilerWarning_OnlyIfOurCodeFollows(t *testing.T) {
+	w, err := stages.Open(".")
+	require.NoError(t, err)
+
+	const stop = `at this exercise's "Write it yourself" line, because our code follows it.`
+	for _, test := range []struct {
+		stage      int
+		name, want string
+	}{
+		{3, "handleReady", `In "Follow one write through the code", stop ` + stop},
+		{5, "countVotes", `In "Follow one election through the code", stop ` + stop},
+		{5, "becomeCandidate", `In "Follow one election through the code", stop ` + stop},
+		{7, "advanceChange", `In "Follow one change through the code", stop ` + stop},
+		{7, "hasQuorum", "Stop " + stop},
+		{5, "becomeFollower", ""}, // the listing that follows is from another function
+		{6, "Freeze", ""},         // the section ends with the exercise
+	} {
+		all, err := Load(w.Stages[test.stage])
+		require.NoError(t, err)
+		assert.Equal(t, test.want, all[Index(all, test.name)].SpoilerWarning(), test.name)
+	}
+}
+
 // This test uses a real stage and the installed toolchain, so it notices when a release of Go changes its output.
 func TestExercise_ExplainsFailuresWithThisToolchain(t *testing.T) {
 	w, err := stages.Open(".")

@@ -146,9 +146,12 @@ func (l *lesson) open(ctx context.Context, s courseStep) error {
 
 func advice(f folder) string {
 	text := fmt.Sprintf("Edit that file. The tests run whenever you save, and missing imports are added for you. "+
-		"%s in the same folder shows the rest of the package. For background, read %s. Don't keep state in a package "+
-		"variable, because all the nodes and clients in a test run in one process and would share it.",
-		givenFile, f.Reading())
+		"%s in the same folder shows the rest of the package. For background, read %s.", givenFile, f.Reading())
+	if warning := f.SpoilerWarning(); warning != "" {
+		text += " " + warning
+	}
+	text += " Don't keep state in a package variable, because all the nodes and clients in a test run in one process " +
+		"and would share it."
 
 	solution, err := f.Solution()
 	if err == nil && strings.Contains(solution.Text(), ".because(") {
