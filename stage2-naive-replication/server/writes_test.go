@@ -1,9 +1,11 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -315,19 +317,67 @@ func TestWrite_HoldsAndReleasesLock(t *testing.T) {
 	must := rule.New(t, "a write modifies the node only under the lock and releases the lock on every path")
 
 	for _, leader := range []string{"n1", "n2"} {
-		must := must.Given("leader", "%s", leader).
-			Given("n1", "gets a write, and is stopping, so n.await returns at once")
-		n := newManualNode(leader, "n1", "n2", "n3")
-		n.cancel()
-		write := func() { n.write(appendX, time.Now().Add(time.Hour)) }
+		for _, deadline := range []struct {
+			name string
+			at   time.Time
+		}{{"is an hour away", time.Now().Add(time.Hour)}, {"has passed", time.Now().Add(-time.Hour)}} {
+			must := must.Given("leader", "%s", leader).
+				Given("n1", "gets a write, and is stopping, so n.await returns at once").
+				Given("deadline", "%s", deadline.name)
+			n := newManualNode(leader, "n1", "n2", "n3")
+			n.cancel()
+			write := func() { n.write(appendX, deadline.at) }
 
-		write()
-		require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
-		n.mu.Unlock()
+			write()
+			requireUnlocked(must, n)
 
-		state := func() string { return fmt.Sprint(*n.core, n.writes) }
-		require.False(must, contend.ChangesWithoutLock(&n.mu, state, write),
-			"write changes n.core or n.writes without the lock; it must hold n.mu")
+			requireChangesUnderLock(must, n, write)
+		}
+	}
+}
+
+func TestWrite_RespondsAfterWaiting(t *testing.T) {
+	rule.Is(t, "when a write's wait ends, it gets the store's response if it has been applied, and a timeout error "+
+		"otherwise")
+
+	for _, end := range endsOfWait {
+		synctest.Test(t, func(t *testing.T) {
+			must := end.given(rule.New(t, end.rule))
+			n, response := startWrite(t, end.timeout)
+			synctest.Wait()
+			require.True(must, len(response) == 0, "write returned before that; it must wait with n.await")
+
+			n.locked(func() {
+				end.happen(n)
+				n.wake()
+			})
+			synctest.Wait()
+
+			require.True(must, len(response) == 1, "write is still waiting; it must return %s", end.response)
+			requireUnlocked(must, n)
+			code := errorOf(<-response).Code
+			require.True(must, code == end.code, "the response's error code is %s; write must return %s",
+				cmp.Or(code, "absent"), end.response)
+		})
+	}
+}
+
+func TestWrite_HoldsLockAfterWaiting(t *testing.T) {
+	must := rule.New(t, "however a write's wait ends, the write cleans up before it releases the lock")
+
+	for _, end := range endsOfWait {
+		n, response := startWrite(t, end.timeout)
+		select {
+		case <-n.turnWanted: // write has called n.await
+		case <-response: // this test uses the real clock, so a short timeout can expire before write has even begun
+			continue
+		}
+		n.locked(func() { end.happen(n) })
+
+		requireChangesUnderLock(end.given(must), n, func() {
+			n.wake()
+			<-response
+		})
 	}
 }
 
@@ -352,6 +402,105 @@ func TestWrite_WaitsBeforeEntryIsApplied(t *testing.T) {
 }
 
 var appendX = api.Request{ID: 7, Op: api.Append, Key: "log", Value: new("x")}
+
+// An endOfWait is an event that ends a write's wait.
+type endOfWait struct {
+	rule, event string
+	timeout     time.Duration // the time until the write's deadline
+	happen      func(n *Node) // the caller holds n.mu
+	response    string        // describes the right response
+	code        string        // that response's error code, or "" if it has no error
+}
+
+var endsOfWait = []endOfWait{
+	{
+		rule:     "a write that has been applied gets the store's response",
+		event:    "a follower acknowledges the write, and n1 applies it",
+		timeout:  time.Hour,
+		happen:   commitFirstWrite,
+		response: "the store's response",
+	},
+	{
+		rule:    "a write that the store rejects gets the store's error, because its outcome is known",
+		event:   "n1 applies the write, but the store rejects it, because the value would be too long",
+		timeout: time.Hour,
+		happen: func(n *Node) {
+			n.store.Do(put(appendX.Key, strings.Repeat("a", api.MaxValue)))
+			commitFirstWrite(n)
+		},
+		response: "the store's error, " + api.TooLarge,
+		code:     api.TooLarge,
+	},
+	{
+		rule:     "a write that hasn't been applied by its deadline gets a timeout error",
+		event:    "the deadline passes, and no follower has replied",
+		timeout:  tick,
+		happen:   func(*Node) { time.Sleep(2 * tick) },
+		response: "a timeout error",
+		code:     api.Timeout,
+	},
+	{
+		rule:     "a write that hasn't been applied when its node stops gets a timeout error, even before its deadline",
+		event:    "n1 stops long before the deadline, and no follower has replied",
+		timeout:  time.Hour,
+		happen:   func(n *Node) { n.cancel() },
+		response: "a timeout error",
+		code:     api.Timeout,
+	},
+	{
+		rule:    "once a write has been applied, write returns the store's response, even if the node is stopping",
+		event:   "n1 applies the write, and stops before n.await returns",
+		timeout: time.Hour,
+		happen: func(n *Node) {
+			commitFirstWrite(n)
+			n.cancel()
+		},
+		response: "the store's response",
+	},
+}
+
+func (e endOfWait) given(must rule.T) rule.T {
+	return must.Given("n1", "leads three nodes, and gets a write").Given("then", "%s", e.event)
+}
+
+// startWrite calls write in a new goroutine, on a leader of three nodes whose event loop isn't running.
+func startWrite(t *testing.T, timeout time.Duration) (*Node, <-chan api.Response) {
+	n := newManualNode("n1", "n1", "n2", "n3")
+	t.Cleanup(func() { // a wrong write may still be waiting, or may have kept the lock
+		n.cancel()
+		n.wake()
+	})
+
+	response := make(chan api.Response, 1)
+	go func() { response <- n.write(appendX, time.Now().Add(timeout)) }()
+	return n, response
+}
+
+// commitFirstWrite gives entry 1 its majority and applies it. It leaves out the messages, because a manual node has no
+// transport. The caller holds n.mu.
+func commitFirstWrite(n *Node) {
+	n.core.Step(naive.Message{From: "n2", To: "n1", Done: 1})
+	rd, _ := n.core.Ready()
+	for _, e := range rd.Committed {
+		n.apply(e)
+	}
+}
+
+// requireUnlocked checks that write has released n.mu.
+func requireUnlocked(must rule.T, n *Node) {
+	must.Helper()
+	must = rule.New(must, "a write releases the lock on every path")
+	require.True(must, n.mu.TryLock(), "write returned with n.mu locked; it must unlock it")
+	n.mu.Unlock()
+}
+
+// requireChangesUnderLock runs f, which starts or resumes a write, and checks that the node changes only under n.mu.
+func requireChangesUnderLock(must rule.T, n *Node, f func()) {
+	must.Helper()
+	state := func() string { return fmt.Sprint(*n.core, n.writes) }
+	require.False(must, contend.ChangesWithoutLock(&n.mu, state, f),
+		"write changes n.core or n.writes without the lock; it must hold n.mu")
+}
 
 // newLoneLeader returns a three-node cluster in which only the leader, n1, is running. The test sends the followers'
 // replies.
@@ -396,10 +545,11 @@ func (c *cluster) ack(number uint64) {
 // newManualNode returns n1 without starting its goroutines, so that the test controls the order of events.
 func newManualNode(leader string, cluster ...string) *Node {
 	n := &Node{
-		Config: Config{ID: "n1", Leader: leader, Logf: func(string, ...any) {}},
-		store:  kv.New(),
-		core:   naive.New("n1", leader, cluster),
-		writes: map[uint64]*pendingWrite{},
+		Config:     Config{ID: "n1", Leader: leader, Logf: func(string, ...any) {}},
+		store:      kv.New(),
+		core:       naive.New("n1", leader, cluster),
+		writes:     map[uint64]*pendingWrite{},
+		turnWanted: make(chan struct{}, 1),
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n

@@ -220,10 +220,18 @@ func TestCommit_ReachesHighestIndexOnMajority(t *testing.T) {
 		Given("followers", "matchIndex 0, nextIndex 5, sentIndex 5")
 	requireCommit(unconfirmed, r, 0)
 
-	r.Step(appendReply("n2", 1, AppendEntriesReply{Success: true, Index: 2}))
-	r.Step(appendReply("n3", 1, AppendEntriesReply{Success: true, Index: 5}))
-	r.Step(appendReply("n4", 1, AppendEntriesReply{Success: true, Index: 1}))
-	r.Step(appendReply("n5", 1, AppendEntriesReply{Success: true, Index: 4}))
+	raises := rule.New(t, "a successful reply whose Index is above the follower's matchIndex raises matchIndex, even "+
+		"if that Index is below nextIndex (§5.3)")
+	for _, m := range []Message{
+		appendReply("n2", 1, AppendEntriesReply{Success: true, Index: 2}),
+		appendReply("n3", 1, AppendEntriesReply{Success: true, Index: 5}),
+		appendReply("n4", 1, AppendEntriesReply{Success: true, Index: 1}),
+		appendReply("n5", 1, AppendEntriesReply{Success: true, Index: 4}),
+	} {
+		raises := givenReply(raises, r, m)
+		r.Step(m)
+		rule.Equal(raises, m.From+"'s matchIndex", m.AppendEntriesReply.Index, r.progress[m.From].matchIndex)
+	}
 	requireCommit(must, r, 4)
 
 	r.progress["n5"].matchIndex = 0
@@ -260,6 +268,8 @@ func TestLeader_StartsWithFreshState(t *testing.T) {
 
 	requireProgress(must, r, "n2", progress{nextIndex: 4, sentIndex: 3})
 	requireProgress(must, r, "n3", progress{nextIndex: 4, sentIndex: 3})
+
+	must = rule.New(must, "a new leader has an entry in r.progress for every node, including itself")
 	require.NotNil(must, r.progress["n1"], "the leader has no progress for itself; it needs one to count in majorities")
 
 	must = rule.New(must, "a new leader's heartbeat timer starts over")

@@ -134,6 +134,23 @@ func TestAbandon_IsDefiniteOnlyIfUnsent(t *testing.T) {
 	}
 }
 
+func TestAbandon_AnsweredRequestWasSent(t *testing.T) {
+	must := rule.New(t, "a request that has just been answered was sent, so abandoning it must not yield a definite "+
+		"error").
+		Given("request", "has been sent, and its call decides to give up").
+		Given("then", "the response arrives, and dispatch removes the request from c.pending").
+		Given("then", "abandon is called")
+	c := manualConn()
+	p := c.sentGet(1)
+	require.NoError(t, c.dispatch([]byte(`{"id":1,"ok":true,"found":false}`)))
+	require.Empty(t, c.pending, "this test needs dispatch to remove the request")
+
+	err := c.abandon(p, context.DeadlineExceeded)
+
+	c.requireUnlocked(must, "abandon")
+	requireError(must, api.Timeout, err)
+}
+
 func TestAbandon_DecidesUnderOneLock(t *testing.T) {
 	must := rule.New(t, "after a definite error, a request is never sent, even if it's dequeued at that moment").
 		Given("abandon", "is called for a queued request").

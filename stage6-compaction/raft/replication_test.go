@@ -161,7 +161,7 @@ func TestAppendEntries_FollowerLearnsLeader(t *testing.T) {
 			sentBy("n2", "t4 append prev=2@1 [] commit=0"),
 		} {
 			n := newInRole(t, role, "1")
-			must = givenAppend(must, n, m)
+			must := givenAppend(must, n, m)
 
 			n.step(m)
 			n.requireRole(must, raft.Follower, 4)
@@ -444,6 +444,21 @@ func TestAppendEntries_KeepsCommittedEntries(t *testing.T) {
 	n.step(sentBy("n2", "t4 append prev=1@1 [] commit=1")) // commits the first entry
 
 	requireIgnored(must, n, sentBy("n2", "t4 append prev=0@0 [1@3 2@4] commit=2"))
+}
+
+func TestAppendEntries_KeepsCommittedEntriesNotYetApplied(t *testing.T) {
+	must := rule.New(t, "a follower ignores a message that conflicts with a committed entry, even if it hasn't "+
+		"applied that entry yet (§5.4)")
+	n := newFollower(t, 4, "1 2")
+	n.Step(sentBy("n2", "t4 append prev=1@1 [] commit=1"))
+	m := sentBy("n2", "t4 append prev=0@0 [1@3 2@4] commit=2")
+	must = givenAppend(must, n, m).
+		Given("lastApplied", "0, because the heartbeat that committed 1@1 has only just arrived")
+
+	n.Step(m)
+
+	requireEntries(must, "the follower's log", logOf("1 2"), n.Entries(0))
+	requireSent(must, n.handleReady(), "n2: t4 appended 1") // the reply to the heartbeat
 }
 
 func TestLeader_RejectsLeaderOfOlderTerm(t *testing.T) {

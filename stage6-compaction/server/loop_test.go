@@ -12,6 +12,7 @@ import (
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage6-compaction/api"
+	"raftworkbook/stage6-compaction/raft"
 )
 
 // Followers that are down, slow or stuck.
@@ -121,6 +122,27 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 		rule.Equal(must, "the number of fsyncs", 1, syncs.Load())
 		rule.Equal(must, "x in the store", "1", c.value("n1", "x"))
 		require.True(must, atOnce == "1", "the write waited for a tick; handleReady must call Ready until ok is false")
+	})
+}
+
+func TestFollower_AppliesOnlyCommittedEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node applies an entry only once it's committed, and not as soon as it's saved (§5.3)").
+			Given("n2", "gets put x 1, which isn't committed, so it's in Ready.Entries but not in Ready.Committed")
+		c := newCluster(t, 3)
+		c.crash("n1")
+		s := c.status("n2")
+		e := raft.Entry{Index: s.LastIndex + 1, Term: s.Term, Command: commandFor(put("x", "1"))}
+
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
+			PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, Entries: []raft.Entry{e},
+		}})
+		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
+
+		must = rule.New(must, "a node applies a saved entry once it learns that the entry is committed (§5.3)").
+			Given("then", "a heartbeat commits the entry, so it's in Ready.Committed but not in Ready.Entries")
+		c.deliverCommitted("n2")
+		rule.Equal(must, "x in the store", "1", c.value("n2", "x"))
 	})
 }
 

@@ -187,57 +187,73 @@ func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
 	must := rule.New(t, "a crash during a snapshot leaves either the old or the new log file in place, and loses no "+
 		"entry (§7)")
 
-	var rows []string
-	crashed := true
-	for n := 1; crashed; n++ {
-		s := newCompactionTest(must)
-		crashed = s.takeWithFault(memdisk.Nth(n, memdisk.ErrPowerFailure), memdisk.ErrPowerFailure)
-		rows = append(rows, fmt.Sprintf("%-26s  %s\n", cmp.Or(s.failedOp, "no crash"), s.restart(memdisk.Nothing)))
-	}
-	table := strings.Join(slices.Compact(rows), "") // merge consecutive writes into one row
+	for _, test := range []struct {
+		file           string
+		savesMeanwhile bool
+	}{{"testdata/crash-during-snapshot-with-save.txt", true}, {"testdata/crash-during-snapshot.txt", false}} {
+		var rows []string
+		crashed := true
+		for n := 1; crashed; n++ {
+			s := newCompactionTest(must)
+			s.savesMeanwhile = test.savesMeanwhile
+			crashed = s.takeWithFault(memdisk.Nth(n, memdisk.ErrPowerFailure), memdisk.ErrPowerFailure)
+			rows = append(rows, fmt.Sprintf("%-26s  %s\n", cmp.Or(s.failedOp, "no crash"), s.restart(memdisk.Nothing)))
+		}
+		table := strings.Join(slices.Compact(rows), "") // merge consecutive writes into one row
 
-	const file = "testdata/crash-during-snapshot.txt"
-	if *update {
-		require.NoError(t, os.WriteFile(file, []byte(table), 0o644))
+		if *update {
+			require.NoError(t, os.WriteFile(test.file, []byte(table), 0o644))
+		}
+		golden, err := os.ReadFile(test.file)
+		require.NoError(t, err)
+		want := slices.Collect(strings.Lines(string(golden)))
+
+		const firstOfSwitch = 3 // the row that follows Write's create, write and sync
+		skipsCatchUp := !test.savesMeanwhile && strings.Count(table, "\n") < len(want)
+		if skipsCatchUp { // there was nothing to copy, so Switch doesn't have to write and sync again
+			want = slices.Delete(want, firstOfSwitch, firstOfSwitch+2)
+		}
+
+		steps := rule.New(t, "the new log file is written and synced by Write, and again by Switch if anything has "+
+			"been saved since, and only then renamed").
+			Given("saved between Write and Switch", "%t", test.savesMeanwhile)
+		rule.Equal(steps, "the list of steps", strings.Join(want, ""), table)
 	}
-	want, err := os.ReadFile(file)
-	require.NoError(t, err)
-	must = rule.New(t, "the new log file is written and synced first by Write and again by Switch, and only then "+
-		"renamed")
-	rule.Equal(must, "the list of steps", string(want), table)
 }
 
-// Unlike a power failure, an I/O error keeps earlier unsynced writes and leaves the node running.
 func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
 	must := rule.New(t, "if saving a node's own snapshot fails before the rename, the log stays usable, but a "+
 		"failure after the rename leaves it unusable until the node restarts")
 
 	ops := []memdisk.Op{memdisk.Create, memdisk.Write, memdisk.Sync, memdisk.Rename, memdisk.SyncDir, memdisk.Open}
-	failed := true
-	for n := 1; failed; n++ {
-		s := newCompactionTest(must)
-		old := sizes(s.w)
+	for _, savesMeanwhile := range []bool{false, true} {
+		failed := true
+		for n := 1; failed; n++ {
+			s := newCompactionTest(must)
+			s.savesMeanwhile = savesMeanwhile
 
-		failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
-		_, err := s.disk.Open(takenPath)
-		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s must be gone, because the disk may be full", takenPath)
+			failed = s.takeWithFault(memdisk.Nth(n, syscall.ENOSPC, ops...), syscall.ENOSPC)
+			_, err := s.disk.Open(takenPath)
+			require.True(s.must, errors.Is(err, fs.ErrNotExist),
+				"%s must be gone, because the disk may be full", takenPath)
 
-		renamed := failed && !strings.HasSuffix(s.failedOp, takenPath)
-		if renamed {
-			require.Error(s.must, s.w.Err(), "w.err is nil; it must be set, because a restart may find either file")
-		} else {
-			require.True(s.must, s.w.Err() == nil, "w.err is set; it must stay nil, because the log is intact")
-		}
-		if failed && !renamed {
-			rule.Equal(s.must, "what w says about the old log", old, sizes(s.w))
-		}
+			renamed := failed && !strings.HasSuffix(s.failedOp, takenPath)
+			if renamed {
+				require.Error(s.must, s.w.Err(), "w.err is nil; it must be set, because a restart may find either file")
+			} else {
+				require.True(s.must, s.w.Err() == nil, "w.err is set; it must stay nil, because the log is intact")
+			}
+			if failed && !renamed {
+				rule.Equal(s.must, "what w says about the old log", s.savedSizes, sizes(s.w))
+			}
 
-		if !renamed {
-			s.save()
-			require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
-			s.save()
+			if !renamed {
+				s.save()
+				require.NoError(s.must, takeSnapshot(6).run(s.w, s.saved), "the next attempt must succeed")
+				s.save()
+			}
+			s.restart(memdisk.Nothing)
 		}
-		s.restart(memdisk.Nothing)
 	}
 }
 
@@ -357,7 +373,7 @@ func TestOpen_RemovesTemporaryFiles(t *testing.T) {
 	}
 }
 
-var update = flag.Bool("update", false, "write testdata/crash-during-snapshot.txt")
+var update = flag.Bool("update", false, "write testdata/crash-during-snapshot*.txt")
 
 const (
 	takenPath    = "n1/snapshot.taken"
@@ -387,11 +403,13 @@ var snapshots = []walStep{
 // A compactionTest is a node that is about to take a snapshot. It starts with an older snapshot up to entry 2, followed
 // by entries 3 to 6.
 type compactionTest struct {
-	must     rule.T // records each disk operation for the failure report
-	disk     *memdisk.Disk
-	w        *WAL
-	saved    contents
-	failedOp string // the operation that has failed, if any
+	must           rule.T // records each disk operation for the failure report
+	disk           *memdisk.Disk
+	w              *WAL
+	saved          contents
+	savedSizes     string // the result of sizes after the last save
+	savesMeanwhile bool   // whether takeWithFault saves an entry between Write and Switch
+	failedOp       string // the operation that has failed, if any
 }
 
 func newCompactionTest(must rule.T) *compactionTest {
@@ -401,6 +419,7 @@ func newCompactionTest(must rule.T) *compactionTest {
 	s := &compactionTest{disk: diskWithLog(must, fileWithSnapshot(snapshotOf(all[:2]), string(first)))}
 	s.must = must.Given("before", "snapshot up to entry 2, log from 3 to 6")
 	s.w, s.saved = mustOpen(must, s.disk)
+	s.savedSizes = sizes(s.w)
 	return s
 }
 
@@ -408,7 +427,7 @@ func newCompactionTest(must rule.T) *compactionTest {
 // triggered.
 func (s *compactionTest) takeWithFault(fault func(memdisk.Op, string) error, cause error) bool {
 	s.must = s.must.Given("takes", "a snapshot up to entry 5")
-	s.disk.Fault = func(op memdisk.Op, name string) error {
+	inject := func(op memdisk.Op, name string) error {
 		step := fmt.Sprintf("%-7s %s", op, name)
 		err := fault(op, name)
 		if err != nil {
@@ -419,7 +438,18 @@ func (s *compactionTest) takeWithFault(fault func(memdisk.Op, string) error, cau
 		return err
 	}
 
-	err := takeSnapshot(5).run(s.w, s.saved)
+	var meanwhile []walStep
+	if s.savesMeanwhile {
+		meanwhile = append(meanwhile, walStep{run: func(*WAL, contents) error {
+			s.disk.Fault = nil // only the snapshot may fail
+			s.save()
+			s.disk.Fault = inject
+			return nil
+		}})
+	}
+
+	s.disk.Fault = inject
+	err := takeSnapshot(5, meanwhile...).run(s.w, s.saved)
 	s.disk.Fault = nil
 	if s.failedOp == "" {
 		require.NoError(s.must, err, "the disk works, so the snapshot must succeed")
@@ -435,6 +465,7 @@ func (s *compactionTest) save() {
 	s.must = s.must.Given("saves", "entry %d", len(s.saved.entries)+1)
 	require.NoError(s.must, next.run(s.w, s.saved), "the node must be able to keep saving")
 	s.saved = next.expect(s.saved)
+	s.savedSizes = sizes(s.w)
 }
 
 // restart simulates a power failure and describes what the node recovers afterwards.

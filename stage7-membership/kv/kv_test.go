@@ -152,19 +152,25 @@ func TestCAS_ComparesAndSetsUnderOneLock(t *testing.T) {
 		Given("client A", "sends a cas that expects no key, while another request holds the read lock")
 
 	s := New()
-	swapped := make(chan bool, 1)
+	response := make(chan api.Response, 1)
 	s.mu.RLock() // lets others read, but not write
-	go func() { swapped <- *s.Do(api.Request{Op: api.CAS, Key: "k", Value: new("a")}).Swapped }()
+	go func() { response <- s.Do(api.Request{Op: api.CAS, Key: "k", Value: new("a")}) }()
 	for s.mu.TryRLock() { // spin until the cas is waiting for the write lock
 		s.mu.RUnlock()
-		require.True(must, len(swapped) == 0, "cas finished without the write lock; it must wait for mu.Lock")
+		require.True(must, len(response) == 0, "cas finished without the write lock; it must wait for mu.Lock")
 		runtime.Gosched()
 	}
 
 	must = must.Given("client B", "creates the key, just before A gets the write lock")
 	s.values.ReplaceOrInsert(entry{key: "k", value: "b"})
 	s.mu.RUnlock()
-	require.False(must, <-swapped, "cas overwrote B's value; it must compare while it holds the write lock")
+	resp := <-response
+	require.False(must, *resp.Swapped, "cas overwrote B's value; it must compare while it holds the write lock")
+
+	must = rule.New(must, "a cas that fails reports the value that it compared, not one that it read earlier")
+	require.True(must, *resp.Found && cmp.Equal(resp.Value, new("b")),
+		`cas reports that the key is %s; it must report B's value "b", and read it under the same lock as it compares`,
+		quote(resp.Value))
 }
 
 func TestCAS_KeepsLockUntilItHasWritten(t *testing.T) {

@@ -91,6 +91,7 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			must = must.Given("entry 4", "put x, from another client")
 			p.apply(api.Request{Op: api.Put, Key: "x", Value: new("from another client")})
 			p.sayValue(must)
+			savedBytes := p.sessions.bytes
 
 			for retry := range uint64(3) {
 				c.write.ID = 9 + retry // each attempt has its own id and index
@@ -103,6 +104,9 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			p.sayValue(must)
 			x, _ := p.values.Get(entry{key: "x"})
 			rule.Equal(must, "x after the retry", "from another client", x.value)
+
+			must = rule.New(must, "a retry's response isn't recorded again, or sessions.bytes would count it twice")
+			rule.Equal(must, "after the retries, sessions.bytes", savedBytes, p.sessions.bytes)
 		})
 	}
 }

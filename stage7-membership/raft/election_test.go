@@ -571,7 +571,8 @@ func TestCandidate_BecomesLeaderOnce(t *testing.T) {
 
 		n.lead()
 
-		n.requireRole(must, raft.Leader, 1)
+		n.requireRole(rule.Needs(must, "a candidate wins with the votes of more than half of all nodes (§5.2)"),
+			raft.Leader, 1)
 		rule.Equal(must, "the number of no-ops, of which becomeLeader appends one,", 1, n.Status().LastIndex)
 	}
 }

@@ -166,15 +166,16 @@ func TestChange_LeaderTakesNextStep(t *testing.T) {
 
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
+		must := givenChange(rule.New(t, step.rule), n, step.committed).
+			Given("then", "n2 and n3 have entry 2, n1's no-op, which commits it")
 
 		n.ack(2, "n2 n3")
-		must := givenChange(rule.New(t, step.rule), n, step.committed).Given("then", "n2 and n3 have entry 2")
 		if appended := n.Status().LastIndex - 2; appended > 1 {
 			rule.New(must, "each step of a membership change must be committed before the next step begins (§6)").
 				Fatalf("n1 appended %d configurations at once; it must append at most one", appended)
 		}
 		requireAppended(must, n, 2, step.next...)
-		n.requireRole(must, raft.Leader, 2)
+		n.requireRole(must.Given("then", "n1 appends %s", literals(step.next...)), raft.Leader, 2)
 	}
 }
 
@@ -183,9 +184,10 @@ func TestChange_NewLeaderCommitsBeforeNextStep(t *testing.T) {
 
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
+		must := givenChange(must, n, step.committed).Given("then", "n2 and n3 have entry 1, but not n1's no-op")
 
 		n.ack(1, "n2 n3")
-		requireAppended(givenChange(must, n, step.committed), n, 2)
+		requireAppended(must, n, 2)
 	}
 }
 
@@ -303,6 +305,14 @@ func TestChange_ReturnsFirstErrorThatApplies(t *testing.T) {
 func TestChange_EveryRequestAtEveryStep(t *testing.T) {
 	must := rule.New(t, "a leader starts a new membership change only if the previous one has ended and it has "+
 		"committed an entry of its own term (D§4.1 and its erratum)")
+	const (
+		repeats = "a leader accepts a repeat of the latest change at any step, and appends nothing for it"
+		cancels = "a change can be canceled before joint consensus begins, once the leader has committed both the " +
+			"change's first entry and an entry of its own term"
+		moves  = "a leader that is ready for a change appends a single entry if the voters' IDs stay the same"
+		starts = "a leader starts a new change if the previous one has ended and it has committed an entry of its " +
+			"own term (§6)"
+	)
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}
 
@@ -316,15 +326,18 @@ func TestChange_EveryRequestAtEveryStep(t *testing.T) {
 
 					switch c := n.config(); {
 					case slices.Equal(next, first):
-						requireChange(must, n, next, nil)
+						requireChange(rule.New(must, repeats), n, next, nil)
 					case then == "a re-election":
 						requireChange(must, n, next, raft.ErrNotReady)
 					case then == "nothing" || c.Joint || c.Next != nil && !slices.Equal(next, c.Voters):
 						requireChange(must, n, next, raft.ErrChanging)
+					case c.Next != nil:
+						requireChange(rule.New(must, cancels), n, next, nil, raft.Configuration{Voters: next})
 					case row(next) == row(c.Voters):
-						requireChange(must, n, next, nil, raft.Configuration{Voters: next})
+						requireChange(rule.New(must, moves), n, next, nil, raft.Configuration{Voters: next})
 					default:
-						requireChange(must, n, next, nil, raft.Configuration{Voters: c.Voters, Next: next})
+						requireChange(rule.New(must, starts), n, next, nil,
+							raft.Configuration{Voters: c.Voters, Next: next})
 					}
 				}
 			}

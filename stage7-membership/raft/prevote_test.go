@@ -103,6 +103,8 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 		log      string
 		want     bool
 	}{
+		{"a node with no live leader grants a pre-vote to a sender that is in the same term and has a more " +
+			"up-to-date log (D§9.6)", raft.None, 4, "1 2 3", grant},
 		{"a log that is identical to the voter's is sufficiently up-to-date for a pre-vote (D§9.6)",
 			raft.None, 4, "1 2", grant},
 		{"a shorter log with the same last term is less up-to-date (§5.4.1)", raft.None, 4, "2", reject},

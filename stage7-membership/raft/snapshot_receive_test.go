@@ -331,6 +331,24 @@ func TestInstallSnapshot_OlderThanPendingOne(t *testing.T) {
 		"n2: t4 has all that snapshot 2 stands for")
 }
 
+func TestInstallSnapshot_LateChunkKeepsPendingOne(t *testing.T) {
+	must := rule.New(t, "a late chunk of an older snapshot from the same leader doesn't make a follower discard the "+
+		"newer snapshot that it's receiving")
+
+	for _, older := range []raft.Snapshot{snapshotAt(5, 2), snapshotAt(2, 1)} { // the log has only the second's entries
+		n := newFollowerWithCommit(t, "1 1 1", 1)
+		first := chunk(snapshotAt(9, 2), "t4 bytes 0 to 4")
+		late := chunk(older, "t4 bytes 0 to 4")
+		next := chunk(snapshotAt(9, 2), "t4 bytes 4 to 8")
+		must := givenChunk(must, n, first).Given("then", "%v", late).Given("then", "%v", next)
+
+		n.step(first)
+		n.step(late)
+
+		requireReceived(must, n, next, 8)
+	}
+}
+
 func TestInstallSnapshot_AbandonedWhenLogCatchesUp(t *testing.T) {
 	must := rule.New(t, "a follower drops a partially received snapshot once its commit index reaches the snapshot's "+
 		"last entry").

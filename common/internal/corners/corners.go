@@ -244,6 +244,7 @@ var retired = map[int][]string{
 		// Only for stage 2's exercises.
 		"TestApply_AnswersOnlyItsOwnClient", "TestApply_NeedsNoWaitingClient", "TestWrite_HoldsAndReleasesLock",
 		"TestWrite_ProposesEncodedCommand", "TestWrite_WaitsBeforeEntryIsApplied",
+		"TestWrite_RespondsAfterWaiting", "TestWrite_HoldsLockAfterWaiting",
 		// The log fixes the faults that these show.
 		"TestFollower_MissesWritesWhileDown", "TestRead_IsNotLinearizableAfterRestart",
 		"TestWrite_StaysOnSomeNodesAfterTimeout", "TestApply_IgnoresOtherCommands",
