@@ -1,10 +1,10 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -337,7 +337,7 @@ func TestWrite_HoldsAndReleasesLock(t *testing.T) {
 }
 
 func TestWrite_RespondsAfterWaiting(t *testing.T) {
-	rule.Is(t, "when a write's wait ends, it gets the store's response if it has been applied, and a timeout error "+
+	rule.Is(t, "when a write stops waiting, it gets the store's response if it has been applied, and a timeout error "+
 		"otherwise")
 
 	for _, end := range endsOfWait {
@@ -345,7 +345,7 @@ func TestWrite_RespondsAfterWaiting(t *testing.T) {
 			must := end.given(rule.New(t, end.rule))
 			n, response := startWrite(t, end.timeout)
 			synctest.Wait()
-			require.True(must, len(response) == 0, "write returned before that; it must wait with n.await")
+			require.True(must, len(response) == 0, "write returned without waiting; it must wait with n.await")
 
 			n.locked(func() {
 				end.happen(n)
@@ -356,26 +356,29 @@ func TestWrite_RespondsAfterWaiting(t *testing.T) {
 			require.True(must, len(response) == 1, "write is still waiting; it must return %s", end.response)
 			requireUnlocked(must, n)
 			code := errorOf(<-response).Code
-			require.True(must, code == end.code, "the response's error code is %s; write must return %s",
-				cmp.Or(code, "absent"), end.response)
+			require.False(must, code == "" && end.code != "",
+				"write returned no error; it must return %s", end.response)
+			require.True(must, code == end.code, "write returned the error %s; it must return %s", code, end.response)
 		})
 	}
 }
 
 func TestWrite_HoldsLockAfterWaiting(t *testing.T) {
-	must := rule.New(t, "however a write's wait ends, the write cleans up before it releases the lock")
+	must := rule.New(t, "no matter why a write stops waiting, it holds the lock while it cleans up")
 
 	for _, end := range endsOfWait {
 		n, response := startWrite(t, end.timeout)
-		select {
-		case <-n.turnWanted: // write has called n.await
-		case <-response: // this test uses the real clock, so a short timeout can expire before write has even begun
+		woken := interceptWakeUp(n, response)
+		if woken == nil { // on the real clock, a short deadline may pass so soon that write doesn't have to wait
 			continue
 		}
-		n.locked(func() { end.happen(n) })
+		n.locked(func() {
+			end.happen(n)
+			n.wake()
+		})
 
 		requireChangesUnderLock(end.given(must), n, func() {
-			n.wake()
+			close(woken)
 			<-response
 		})
 	}
@@ -432,7 +435,7 @@ var endsOfWait = []endOfWait{
 		code:     api.TooLarge,
 	},
 	{
-		rule:     "a write that hasn't been applied by its deadline gets a timeout error",
+		rule:     "a write that still hasn't been applied when its wait times out gets a timeout error",
 		event:    "the deadline passes, and no follower has replied",
 		timeout:  tick,
 		happen:   func(*Node) { time.Sleep(2 * tick) },
@@ -457,6 +460,16 @@ var endsOfWait = []endOfWait{
 		},
 		response: "the store's response",
 	},
+	{
+		rule:    "once a write has been applied, write returns the store's response, even if the deadline then passes",
+		event:   "n1 applies the write in time, but the deadline passes before n.await returns",
+		timeout: tick,
+		happen: func(n *Node) {
+			commitFirstWrite(n)
+			time.Sleep(2 * tick)
+		},
+		response: "the store's response",
+	},
 }
 
 func (e endOfWait) given(must rule.T) rule.T {
@@ -466,7 +479,7 @@ func (e endOfWait) given(must rule.T) rule.T {
 // startWrite calls write in a new goroutine, on a leader of three nodes whose event loop isn't running.
 func startWrite(t *testing.T, timeout time.Duration) (*Node, <-chan api.Response) {
 	n := newManualNode("n1", "n1", "n2", "n3")
-	t.Cleanup(func() { // a wrong write may still be waiting, or may have kept the lock
+	t.Cleanup(func() { // an incorrect implementation of write may still be waiting, or may have kept the lock
 		n.cancel()
 		n.wake()
 	})
@@ -476,8 +489,24 @@ func startWrite(t *testing.T, timeout time.Duration) (*Node, <-chan api.Response
 	return n, response
 }
 
-// commitFirstWrite gives entry 1 its majority and applies it. It leaves out the messages, because a manual node has no
-// transport. The caller holds n.mu.
+// interceptWakeUp waits until a write from startWrite is blocked in n.await, and returns the channel that it's blocked
+// on. From then on, n.wake can't resume the write, so the test can choose the moment by closing that channel. The
+// result is nil if the write returns without waiting.
+func interceptWakeUp(n *Node, response <-chan api.Response) (woken chan struct{}) {
+	for woken == nil && len(response) == 0 {
+		runtime.Gosched()
+		n.locked(func() {
+			if len(n.waiters) > 0 {
+				woken = n.waiters[0].woken
+				n.waiters[0].woken = make(chan struct{})
+			}
+		})
+	}
+	return woken
+}
+
+// commitFirstWrite acknowledges entry 1 on n2's behalf, and then applies it. It doesn't send the core's outgoing
+// messages, because a node from newManualNode has no transport. The caller holds n.mu.
 func commitFirstWrite(n *Node) {
 	n.core.Step(naive.Message{From: "n2", To: "n1", Done: 1})
 	rd, _ := n.core.Ready()
@@ -545,11 +574,10 @@ func (c *cluster) ack(number uint64) {
 // newManualNode returns n1 without starting its goroutines, so that the test controls the order of events.
 func newManualNode(leader string, cluster ...string) *Node {
 	n := &Node{
-		Config:     Config{ID: "n1", Leader: leader, Logf: func(string, ...any) {}},
-		store:      kv.New(),
-		core:       naive.New("n1", leader, cluster),
-		writes:     map[uint64]*pendingWrite{},
-		turnWanted: make(chan struct{}, 1),
+		Config: Config{ID: "n1", Leader: leader, Logf: func(string, ...any) {}},
+		store:  kv.New(),
+		core:   naive.New("n1", leader, cluster),
+		writes: map[uint64]*pendingWrite{},
 	}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	return n

@@ -127,8 +127,10 @@ func TestNode_SavesAndAppliesInOneTurn(t *testing.T) {
 
 func TestFollower_AppliesOnlyCommittedEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		must := rule.New(t, "a node applies an entry only once it's committed, and not as soon as it's saved (§5.3)").
-			Given("n2", "gets put x 1, which isn't committed, so it's in Ready.Entries but not in Ready.Committed")
+		must := rule.New(t, "a node doesn't apply an entry until it's committed, even if the entry is already saved "+
+			"(§5.3)").
+			Given("n2", `receives the entry "put x 1", which isn't committed yet, so it's in Ready.Entries but not in `+
+				"Ready.Committed")
 		c := newCluster(t, 3)
 		c.crash("n1")
 		s := c.status("n2")
@@ -139,7 +141,7 @@ func TestFollower_AppliesOnlyCommittedEntries(t *testing.T) {
 		}})
 		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
 
-		must = rule.New(must, "a node applies a saved entry once it learns that the entry is committed (§5.3)").
+		must = rule.New(must, "a node applies a saved entry when it learns that the entry is committed (§5.3)").
 			Given("then", "a heartbeat commits the entry, so it's in Ready.Committed but not in Ready.Entries")
 		c.deliverCommitted("n2")
 		rule.Equal(must, "x in the store", "1", c.value("n2", "x"))

@@ -451,12 +451,14 @@ func TestAppendEntries_KeepsCommittedEntriesNotYetApplied(t *testing.T) {
 	n.Step(sentBy("n2", "t4 append prev=1@1 [] commit=1"))
 	m := sentBy("n2", "t4 append prev=0@0 [1@3 2@4] commit=2")
 	must = givenAppend(must, n, m).
-		Given("lastApplied", "0, because the heartbeat that committed 1@1 has only just arrived")
+		Given("lastApplied", "0, because the heartbeat that committed 1@1 has only just arrived").
+		Given("n2", "lacks that committed entry, which can only happen if a rule has been broken")
 
 	n.Step(m)
 
 	requireEntries(must, "the follower's log", logOf("1 2"), n.Entries(0))
-	requireSent(must, n.handleReady(), "n2: t4 appended 1") // the reply to the heartbeat
+	must = must.Given("not yet sent", "the reply to that heartbeat, which is the only reply that n1 may send")
+	requireSent(must, n.handleReady(), "n2: t4 appended 1")
 }
 
 func TestLeader_RejectsLeaderOfOlderTerm(t *testing.T) {

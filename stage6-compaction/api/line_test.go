@@ -156,8 +156,9 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 	line, err := l.Next()
 	require.Error(t, err,
 		"at the end, Next returned the line %s; it must return the error %q", abridge(string(line)), end)
-	if end == ErrLineTooLong { // callers look for it with errors.Is, so Next may wrap it
-		require.True(t, errors.Is(err, end), "at the end, Next returned the error %q; it must be or wrap %q", err, end)
+	if end == ErrLineTooLong { // callers check for this error with errors.Is, so Next may wrap it
+		require.True(t, errors.Is(err, end),
+			"at the end, Next returned the error %q; it must return %q, or an error that wraps it", err, end)
 		return
 	}
 	require.True(t, err == end, "at the end, Next returned the error %q; it must return %q itself", err, end)

@@ -335,12 +335,17 @@ func TestInstallSnapshot_LateChunkKeepsPendingOne(t *testing.T) {
 	must := rule.New(t, "a late chunk of an older snapshot from the same leader doesn't make a follower discard the "+
 		"newer snapshot that it's receiving")
 
-	for _, older := range []raft.Snapshot{snapshotAt(5, 2), snapshotAt(2, 1)} { // the log has only the second's entries
+	for _, older := range []struct {
+		snapshot raft.Snapshot
+		inLog    string
+	}{{snapshotAt(5, 2), "lacks"}, {snapshotAt(2, 1), "already has"}} {
 		n := newFollowerWithCommit(t, "1 1 1", 1)
 		first := chunk(snapshotAt(9, 2), "t4 bytes 0 to 4")
-		late := chunk(older, "t4 bytes 0 to 4")
+		late := chunk(older.snapshot, "t4 bytes 0 to 4")
 		next := chunk(snapshotAt(9, 2), "t4 bytes 4 to 8")
-		must := givenChunk(must, n, first).Given("then", "%v", late).Given("then", "%v", next)
+		must := givenChunk(must, n, first).
+			Given("then", "%v (n1's log %s this snapshot's last entry)", late, older.inLog).
+			Given("then", "%v", next)
 
 		n.step(first)
 		n.step(late)

@@ -105,7 +105,8 @@ func TestRetry_GetsFirstResponse(t *testing.T) {
 			x, _ := p.values.Get(entry{key: "x"})
 			rule.Equal(must, "x after the retry", "from another client", x.value)
 
-			must = rule.New(must, "a retry's response isn't recorded again, or sessions.bytes would count it twice")
+			must = rule.New(must,
+				"a retry's response isn't recorded again, because sessions.bytes would then count it twice")
 			rule.Equal(must, "after the retries, sessions.bytes", savedBytes, p.sessions.bytes)
 		})
 	}

@@ -571,7 +571,7 @@ func TestCandidate_BecomesLeaderOnce(t *testing.T) {
 
 		n.lead()
 
-		n.requireRole(rule.Needs(must, "a candidate wins with the votes of more than half of all nodes (§5.2)"),
+		n.requireRole(rule.Needs(must, "a candidate wins once more than half of the voters have voted for it (§5.2)"),
 			raft.Leader, 1)
 		rule.Equal(must, "the number of no-ops, of which becomeLeader appends one,", 1, n.Status().LastIndex)
 	}

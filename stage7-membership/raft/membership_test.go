@@ -167,7 +167,7 @@ func TestChange_LeaderTakesNextStep(t *testing.T) {
 	for _, step := range changeSteps {
 		n := newLeaderOf(t, step.committed)
 		must := givenChange(rule.New(t, step.rule), n, step.committed).
-			Given("then", "n2 and n3 have entry 2, n1's no-op, which commits it")
+			Given("then", "n2 and n3 acknowledge n1's no-op (entry 2), so it's now committed")
 
 		n.ack(2, "n2 n3")
 		if appended := n.Status().LastIndex - 2; appended > 1 {
@@ -306,12 +306,13 @@ func TestChange_EveryRequestAtEveryStep(t *testing.T) {
 	must := rule.New(t, "a leader starts a new membership change only if the previous one has ended and it has "+
 		"committed an entry of its own term (D§4.1 and its erratum)")
 	const (
-		repeats = "a leader accepts a repeat of the latest change at any step, and appends nothing for it"
-		cancels = "a change can be canceled before joint consensus begins, once the leader has committed both the " +
-			"change's first entry and an entry of its own term"
-		moves  = "a leader that is ready for a change appends a single entry if the voters' IDs stay the same"
-		starts = "a leader starts a new change if the previous one has ended and it has committed an entry of its " +
-			"own term (§6)"
+		repeats = "a leader accepts a repeated request for a change that is in progress or complete, and appends " +
+			"nothing for it"
+		cancels = "unless it's transferring its leadership, a leader can cancel a change that hasn't reached joint " +
+			"consensus, once it has committed both the change's first entry and an entry of its own term"
+		moves  = "a change that only updates the voters' addresses takes a single entry, without joint consensus"
+		starts = "a leader that isn't transferring its leadership starts a new change once it has committed an " +
+			"entry of its own term and the previous change has ended (D§4.1 and its erratum)"
 	)
 	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
 	changes := [][]raft.Member{moved, moved[:2], group("n1 n2 n3 n4"), group("n1 n2 n4"), group("n1 n2")}

@@ -62,14 +62,21 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 	text := readLines(t, s.disk, logPath)
 	rule.Equal(s.must, "the number of records with entry 7", 1, strings.Count(text, `{"index":7,`))
 
-	sizes := rule.New(s.must, "after a switch, the sizes that the log keeps track of describe the new file")
-	synced, _ := decodeSynced([]byte(text[:syncedSize]))
-	rule.Equal(sizes, "the number in the new file's first line", int64(len(text)), synced)
-	rule.Equal(sizes, "w.end", int64(len(text)), s.w.end.Load())
-	rule.Equal(sizes, "w.start", int64(len(text)), s.w.start)
-	rule.Equal(sizes, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
+	s.requireSizes(text, snapshot)
 
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
+}
+
+func TestSwitch_WithNothingSavedMeanwhile(t *testing.T) {
+	must := rule.New(t, "a switch replaces the log with the new file even if there are no records left to copy")
+	s := newCompactionTest(must)
+	s.must = s.must.Given("takes", "a snapshot up to entry 5, and saves nothing between Write and Switch")
+
+	require.NoError(s.must, takeSnapshot(5).run(s.w, s.saved), "the disk works, so the snapshot must succeed")
+
+	text := readLines(t, s.disk, logPath)
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 6", s.restart(memdisk.Nothing))
+	s.requireSizes(text, snapshotOf(s.saved.entries[:5]))
 }
 
 // Switch blocks the node, so its work must not grow with the amount of data saved while the snapshot was being written.
@@ -214,13 +221,14 @@ func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
 			want = slices.Delete(want, firstOfSwitch, firstOfSwitch+2)
 		}
 
-		steps := rule.New(t, "the new log file is written and synced by Write, and again by Switch if anything has "+
-			"been saved since, and only then renamed").
+		steps := rule.New(t, "the new log file is written and synced by Write and again by Switch, and only then "+
+			"renamed; Switch may skip its write and sync if nothing has been saved since Write").
 			Given("saved between Write and Switch", "%t", test.savesMeanwhile)
 		rule.Equal(steps, "the list of steps", strings.Join(want, ""), table)
 	}
 }
 
+// Unlike a power failure, an I/O error keeps earlier unsynced writes and leaves the node running.
 func TestSwitch_ErrorAtEachStepLosesNothing(t *testing.T) {
 	must := rule.New(t, "if saving a node's own snapshot fails before the rename, the log stays usable, but a "+
 		"failure after the rename leaves it unusable until the node restarts")
@@ -273,6 +281,23 @@ func TestSwitch_FailsAfterFailedSave(t *testing.T) {
 	_, err = s.disk.Open(takenPath)
 	require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s is still there; Switch must call c.Discard", takenPath)
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 2, log from 3 to 6", s.restart(memdisk.Nothing))
+}
+
+func TestSwitch_FailsAfterFailedSaveMeanwhile(t *testing.T) {
+	must := rule.New(t, "after a failed write to the log, a switch fails too, even if it has earlier records to copy")
+	s := newCompactionTest(must)
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+	s.must = s.must.Given("writes", "a snapshot up to entry 5")
+	s.save()
+
+	s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
+	err := s.w.Save(nil, entries(1, 8, 3))
+	require.ErrorIs(t, err, syscall.EIO)
+	s.must = s.must.Given("fails", "to save entry 8, so w.err is set")
+
+	got := s.w.Switch(c)
+	require.True(s.must, errors.Is(got, err), "the result of Switch is %v; it must be w.err", got)
 }
 
 func TestInstall_EachErrorIsPermanent(t *testing.T) {
@@ -480,6 +505,17 @@ func (s *compactionTest) restart(keep memdisk.Keep) string {
 	require.True(s.must, s.saved.equal(flatten(state)), "the node finds %s; it must have all entries", found)
 	rule.Say(s.must, "restarts\tand finds %s", found)
 	return found
+}
+
+// requireSizes checks the log's sizes after a switch to a new file, whose content is text.
+func (s *compactionTest) requireSizes(text string, snapshot raft.Snapshot) {
+	s.must.Helper()
+	must := rule.New(s.must, "after a switch, the sizes that the log keeps track of describe the new file")
+	synced, _ := decodeSynced([]byte(text[:syncedSize]))
+	rule.Equal(must, "the number in the new file's first line", int64(len(text)), synced)
+	rule.Equal(must, "w.end", int64(len(text)), s.w.end.Load())
+	rule.Equal(must, "w.start", int64(len(text)), s.w.start)
+	rule.Equal(must, "w.snapshotSize", int64(len(snapshot.Data)), s.w.snapshotSize)
 }
 
 func sizes(w *WAL) string {

@@ -63,35 +63,20 @@ func (e Exercise) Reading() string {
 	return chapter
 }
 
-// SpoilerWarning returns a sentence that tells the reader where to stop reading, if the section that assigns the
-// exercise goes on to quote the stage's solution. Otherwise it returns "".
+// SpoilerWarning returns a sentence that tells the reader where to stop reading, or "" if that isn't necessary. When a
+// section shows Go code after it has assigned an exercise, that code comes from the solution to one of its exercises.
 func (e Exercise) SpoilerWarning() string {
 	all, _, _ := readChapter(e.Stage) // the exercise should work even if the chapter is missing
 	i := slices.IndexFunc(all, func(m mention) bool { return m.name == e.Name })
-	solution, err := e.Solution()
-	if i < 0 || err != nil || !quotes(all[i].rest, solution.Text()) {
+	if i < 0 || !strings.Contains(all[i].rest, "```go") {
 		return ""
 	}
 
-	const stop = `at this exercise's "Write it yourself" line, because our code follows it.`
+	const where = `at this exercise's "Write it yourself" line, because the code after it gives away a solution.`
 	if len(e.sections) == 0 { // Reading names only this section
-		return "Stop " + stop
+		return "Stop reading " + where
 	}
-	return fmt.Sprintf(`In "%s", stop %s`, all[i].section, stop)
-}
-
-var goListing = regexp.MustCompile("(?s)```go\n(.*?)```")
-
-// quotes reports whether one of the Go listings in text consists only of lines from code, and of "..." for the lines
-// that it leaves out.
-func quotes(text, code string) bool {
-	isForeign := func(line string) bool {
-		line = strings.TrimSpace(line)
-		return line != "..." && !strings.Contains(code, line)
-	}
-	return slices.ContainsFunc(goListing.FindAllStringSubmatch(text, -1), func(listing []string) bool {
-		return !slices.ContainsFunc(strings.Split(listing[1], "\n"), isForeign)
-	})
+	return fmt.Sprintf(`In "%s", stop reading %s`, all[i].section, where)
 }
 
 // checkChapter checks that the chapter assigns exactly these exercises, in this order, and contains the sections that

@@ -59,7 +59,7 @@ func TestSpoilerWarning_OnlyIfOurCodeFollows(t *testing.T) {
 	w, err := stages.Open(".")
 	require.NoError(t, err)
 
-	const stop = `at this exercise's "Write it yourself" line, because our code follows it.`
+	const stop = `reading at this exercise's "Write it yourself" line, because the code after it gives away a solution.`
 	for _, test := range []struct {
 		stage      int
 		name, want string
@@ -69,8 +69,8 @@ func TestSpoilerWarning_OnlyIfOurCodeFollows(t *testing.T) {
 		{5, "becomeCandidate", `In "Follow one election through the code", stop ` + stop},
 		{7, "advanceChange", `In "Follow one change through the code", stop ` + stop},
 		{7, "hasQuorum", "Stop " + stop},
-		{5, "becomeFollower", ""}, // the listing that follows is from another function
-		{6, "Freeze", ""},         // the section ends with the exercise
+		{0, "Next", "Stop " + stop}, // the code that follows solves the next exercise
+		{6, "Freeze", ""},           // only the next section has more code
 	} {
 		all, err := Load(w.Stages[test.stage])
 		require.NoError(t, err)
