@@ -222,7 +222,7 @@ func TestSwitch_CrashAtEachStepLosesNothing(t *testing.T) {
 		}
 
 		steps := rule.New(t, "the new log file is written and synced by Write and again by Switch, and only then "+
-			"renamed; Switch may skip its write and sync if nothing has been saved since Write").
+			"renamed; Switch may skip its write and sync if there are no records left to copy").
 			Given("saved between Write and Switch", "%t", test.savesMeanwhile)
 		rule.Equal(steps, "the list of steps", strings.Join(want, ""), table)
 	}

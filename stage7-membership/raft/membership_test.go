@@ -306,8 +306,8 @@ func TestChange_EveryRequestAtEveryStep(t *testing.T) {
 	must := rule.New(t, "a leader starts a new membership change only if the previous one has ended and it has "+
 		"committed an entry of its own term (D§4.1 and its erratum)")
 	const (
-		repeats = "a leader accepts a repeated request for a change that is in progress or complete, and appends " +
-			"nothing for it"
+		repeats = "if a request repeats the latest change, and that change is in progress or complete, the leader " +
+			"accepts the request and appends nothing"
 		cancels = "unless it's transferring its leadership, a leader can cancel a change that hasn't reached joint " +
 			"consensus, once it has committed both the change's first entry and an entry of its own term"
 		moves  = "a change that only updates the voters' addresses takes a single entry, without joint consensus"
