@@ -116,7 +116,7 @@ func TestPreVote_KeepsVoteAndTimer(t *testing.T) {
 	} {
 		must := rule.New(t, tt.rule).
 			Given("voter n1", "term 4, log 1 2, votedFor %q", tt.votedFor).
-			Given("sender n2", "term %d, log %s", tt.term, tt.log)
+			Given("sender n2", "term %[1]d (so m.Term is %[1]d), log %[2]s", tt.term, tt.log)
 		hard := raft.HardState{Term: 4, VotedFor: tt.votedFor}
 		n := newNode(t, "n1", 3, disk{hard: hard, log: logOf("1 2")})
 		n.tick(20)

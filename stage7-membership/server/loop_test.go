@@ -139,7 +139,7 @@ func TestFollower_AppliesOnlyCommittedEntries(t *testing.T) {
 		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
 			PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, Entries: []raft.Entry{e},
 		}})
-		rule.Equal(must, "x in the store", "absent", c.value("n2", "x"))
+		require.True(must, c.value("n2", "x") == "absent", "x is in the store; the entry must not be applied yet")
 
 		must = rule.New(must, "a node applies a saved entry when it learns that the entry is committed (§5.3)").
 			Given("then", "a heartbeat commits the entry, so it's in Ready.Committed but not in Ready.Entries")
