@@ -569,7 +569,8 @@ func TestSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 	rule.Is(t, "if any disk operation fails during a snapshot install, the follower stops and recovers on restart")
 
-	for nth := range 10 { // fail each operation in turn, up to the fsync of the directory
+	var failedOp memdisk.Op
+	for nth := 1; failedOp != memdisk.SyncDir; nth++ { // fail each operation in turn, up to the fsync of the directory
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 3, withSnapshots(tinyLog))
 			c.crash("n3")
@@ -579,7 +580,7 @@ func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 			c.options = append(c.options, withSnapshots(1<<30)) // so that n3 doesn't take its own snapshots
 
 			installing := false
-			fault := memdisk.Nth(nth+1, syscall.EIO)
+			fault := memdisk.Nth(nth, syscall.EIO)
 			c.disks["n3"].Fault = func(op memdisk.Op, name string) error {
 				if op == memdisk.Create && strings.Contains(name, "snapshot") {
 					installing = true
@@ -587,7 +588,11 @@ func TestInstallSnapshot_LosesNothingWhenDiskFails(t *testing.T) {
 				if !installing {
 					return nil
 				}
-				return fault(op, name)
+				err := fault(op, name)
+				if err != nil {
+					failedOp = op
+				}
+				return err
 			}
 
 			n := c.start("n3")

@@ -67,6 +67,23 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
 }
 
+func TestSwitch_CopiesRecordsToLargerFile(t *testing.T) {
+	must := rule.New(t, "a switch copies the records saved since Write, even if the new file is already larger than "+
+		"the old one")
+	s := newCompactionTest(must)
+	c := s.w.BeginCompaction(s.saved.entries[5:])
+	snapshot := snapshotOf(s.saved.entries[:5])
+	snapshot.Data = append(snapshot.Data, strings.Repeat("\n", 1000)...) // JSON ignores this padding
+	require.NoError(t, c.Write(snapshot))
+	s.must = s.must.Given("writes", "a large snapshot up to entry 5")
+	s.save()
+	require.Greater(t, c.next.Size(), s.w.end.Load(), "this test needs the new file to be larger")
+
+	require.NoError(s.must, s.w.Switch(c), "the disk works, so Switch must succeed")
+
+	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 7", s.restart(memdisk.Nothing))
+}
+
 func TestSwitch_WithNothingSavedMeanwhile(t *testing.T) {
 	must := rule.New(t, "a switch replaces the log with the new file even if there are no records left to copy")
 	s := newCompactionTest(must)
@@ -284,20 +301,31 @@ func TestSwitch_FailsAfterFailedSave(t *testing.T) {
 }
 
 func TestSwitch_FailsAfterFailedSaveMeanwhile(t *testing.T) {
-	must := rule.New(t, "after a failed write to the log, a switch fails too, even if it has earlier records to copy")
-	s := newCompactionTest(must)
-	c := s.w.BeginCompaction(s.saved.entries[5:])
-	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
-	s.must = s.must.Given("writes", "a snapshot up to entry 5")
-	s.save()
+	must := rule.New(t, "after a failed write to the log, a switch removes the new file and returns that write's "+
+		"error, even if it has earlier records to copy")
 
-	s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
-	err := s.w.Save(nil, entries(1, 8, 3))
-	require.ErrorIs(t, err, syscall.EIO)
-	s.must = s.must.Given("fails", "to save entry 8, so w.err is set")
+	for _, diskIsFull := range []bool{false, true} {
+		s := newCompactionTest(must)
+		c := s.w.BeginCompaction(s.saved.entries[5:])
+		require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+		s.must = s.must.Given("writes", "a snapshot up to entry 5")
+		s.save()
 
-	got := s.w.Switch(c)
-	require.True(s.must, errors.Is(got, err), "the result of Switch is %v; it must be w.err", got)
+		s.disk.Fault = memdisk.Nth(1, syscall.EIO, memdisk.Write)
+		err := s.w.Save(nil, entries(1, 8, 3))
+		require.ErrorIs(t, err, syscall.EIO)
+		s.must = s.must.Given("fails", "to save entry 8, so w.err is set")
+		if diskIsFull {
+			s.disk.Fault = memdisk.Nth(1, syscall.ENOSPC, memdisk.Write)
+			s.must = s.must.Given("disk", "is now full, so c.catchUp would fail with a different error")
+		}
+
+		got := s.w.Switch(c)
+		require.True(s.must, errors.Is(got, err), "the result of Switch is %v; it must be w.err", got)
+		require.True(s.must, errors.Is(s.w.Err(), err), "w.err is now %v; it must not change", s.w.Err())
+		_, err = s.disk.Open(takenPath)
+		require.True(s.must, errors.Is(err, fs.ErrNotExist), "%s is still there; Switch must call c.Discard", takenPath)
+	}
 }
 
 func TestInstall_EachErrorIsPermanent(t *testing.T) {
