@@ -160,7 +160,8 @@ func requireLines(t testing.TB, r io.Reader, lines []string, end error) {
 		require.True(t, errors.Is(err, end),
 			"at the end, Next returned the error %q; it must return %q, or an error that wraps it", err, end)
 		require.False(t, errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF),
-			"at the end, Next returned the error %q; it must not also report the end of the stream", err)
+			"at the end, Next returned the error %q; the error for a line that is too long must not wrap io.EOF or "+
+				"io.ErrUnexpectedEOF", err)
 		return
 	}
 	require.True(t, err == end, "at the end, Next returned the error %q; it must return %q itself", err, end)
