@@ -43,12 +43,16 @@ func (c readCommand) serve(ctx context.Context, w stages.Workbook) error {
 	if err != nil {
 		return err
 	}
+	handler, err := site.Handler()
+	if err != nil {
+		return err
+	}
 
 	address := fmt.Sprintf("http://%v/%s", listener.Addr(), page)
 	fmt.Printf("Open %s in your browser. Ctrl-C stops the server.\n", address)
 	watch.Open(address)
 
-	server := &http.Server{Handler: site, ReadHeaderTimeout: 10 * time.Second}
+	server := &http.Server{Handler: handler, ReadHeaderTimeout: 10 * time.Second}
 	context.AfterFunc(ctx, func() { server.Close() })
 	return server.Serve(listener)
 }

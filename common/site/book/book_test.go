@@ -55,9 +55,13 @@ func build(t *testing.T, chapter string) (*layout.Site, error) {
 	return site, Build(t.Context(), site)
 }
 
-func get(site *layout.Site, path string) *httptest.ResponseRecorder {
+func get(t *testing.T, site *layout.Site, path string) *httptest.ResponseRecorder {
+	t.Helper()
+	handler, err := site.Handler()
+	require.NoError(t, err)
+
 	response := httptest.NewRecorder()
-	site.ServeHTTP(response, httptest.NewRequest("GET", path, nil))
+	handler.ServeHTTP(response, httptest.NewRequest("GET", "http://localhost"+path, nil))
 	return response
 }
 
@@ -101,7 +105,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 	} {
 		site, err := build(t, c.markdown)
 		require.NoError(t, err, c.markdown)
-		assert.Contains(t, get(site, "/stage1-a/").Body.String(), c.html)
+		assert.Contains(t, get(t, site, "/stage1-a/").Body.String(), c.html)
 	}
 }
 
@@ -131,10 +135,10 @@ func TestBuild_RendersChangesPageButDoesNotIndexIt(t *testing.T) {
 	site, err := build(t, "[x](CHANGES.md)")
 	require.NoError(t, err)
 
-	page := get(site, "/stage1-a/CHANGES.html").Body.String()
+	page := get(t, site, "/stage1-a/CHANGES.html").Body.String()
 	assert.Contains(t, page, `<span class="diff-removed">-old</span>`)
 	assert.Contains(t, page, `<span class="diff-added">+new</span>`)
-	assert.NotContains(t, get(site, "/search-index.js").Body.String(), "Generated")
+	assert.NotContains(t, get(t, site, "/search-index.js").Body.String(), "Generated")
 }
 
 func TestBuild_DoesNotIndexAnswersOrSolutions(t *testing.T) {
@@ -142,7 +146,7 @@ func TestBuild_DoesNotIndexAnswersOrSolutions(t *testing.T) {
 	site, err := build(t, guess("**`n1` wins.** A spoiler.")+"\n\nBetween.\n\n"+solution+"\n\nAfter.")
 	require.NoError(t, err)
 
-	index := get(site, "/search-index.js").Body.String()
+	index := get(t, site, "/search-index.js").Body.String()
 	assert.NotContains(t, index, "spoiler")
 	assert.Regexp(t, `Who\?[^"]*Between\. +After\.`, index)
 }
@@ -151,8 +155,8 @@ func TestBuild_LeavesOutNotesAndTests(t *testing.T) {
 	site, err := build(t, "[x](raft)")
 	require.NoError(t, err)
 
-	assert.Contains(t, get(site, "/stage1-a/raft/log.go.html").Body.String(), `id="L3"`)
+	assert.Contains(t, get(t, site, "/stage1-a/raft/log.go.html").Body.String(), `id="L3"`)
 	for _, path := range []string{"/notes.html", "/stage1-a/raft/log_test.go.html", "/common/tool/tool.go.html"} {
-		assert.Equal(t, 404, get(site, path).Code, path)
+		assert.Equal(t, 404, get(t, site, path).Code, path)
 	}
 }

@@ -6,14 +6,11 @@ import (
 	_ "embed"
 	"fmt"
 	"html/template"
-	"net/http"
-	"os"
 	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"raftworkbook/common/internal/stages"
 	"raftworkbook/common/web/player"
@@ -95,11 +92,23 @@ func (s *Site) AddPage(p Page) error {
 		p.Body = s.FirstScreen.Body + p.Body
 	}
 
+	page, err := s.addFrame(p)
+	if err != nil {
+		return err
+	}
+
+	s.Add(p.Path, relativeLinks(page, p.Path))
+	s.Announce(p.Path, p.Title)
+	return nil
+}
+
+// addFrame wraps a page in the shared frame, and adds the styles and scripts that the result refers to.
+func (s *Site) addFrame(p Page) ([]byte, error) {
 	p.Styles = slices.Concat(frameStyles, p.Styles)
 	p.Scripts = slices.Concat(frameScripts, p.Scripts)
 	for _, name := range slices.Concat(p.Styles, p.Scripts, []string{themeScript}) {
 		if err := s.addAsset(name); err != nil {
-			return fmt.Errorf("%s: %w", p.Path, err)
+			return nil, fmt.Errorf("%s: %w", p.Path, err)
 		}
 	}
 
@@ -108,13 +117,7 @@ func (s *Site) AddPage(p Page) error {
 		Tabs        []Tab
 		ThemeScript string
 	}{p, []Tab{Book, Playground, Puzzles}, themeScript})
-	if err != nil {
-		return err
-	}
-
-	s.Add(p.Path, relativeLinks([]byte(page), p.Path))
-	s.Announce(p.Path, p.Title)
-	return nil
+	return []byte(page), err
 }
 
 // Announce registers a page's path and title, so that other pages can link to it before it's added.
@@ -164,29 +167,6 @@ var linkFromRoot = regexp.MustCompile(`( (?:href|src)=")/`)
 func relativeLinks(page []byte, path string) []byte {
 	toRoot := strings.Repeat("../", strings.Count(path, "/"))
 	return linkFromRoot.ReplaceAll(page, []byte("${1}"+toRoot))
-}
-
-// Write writes the site to dir, deleting whatever was there before.
-func (s *Site) Write(dir string) error {
-	if err := os.RemoveAll(dir); err != nil {
-		return err
-	}
-	return stages.WriteTree(dir, s.files)
-}
-
-// ServeHTTP serves the site from memory, so that a later build doesn't disturb it.
-func (s *Site) ServeHTTP(w http.ResponseWriter, q *http.Request) {
-	name := strings.TrimPrefix(q.URL.Path, "/")
-	if strings.HasSuffix(q.URL.Path, "/") {
-		name += "index.html"
-	}
-
-	content, ok := s.files[name]
-	if !ok {
-		http.NotFound(w, q)
-		return
-	}
-	http.ServeContent(w, q, name, time.Time{}, bytes.NewReader(content))
 }
 
 // Render executes a template and returns its output as HTML.
