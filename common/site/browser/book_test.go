@@ -28,7 +28,7 @@ const (
 // pageOf returns the path of a Markdown file's page on the site.
 var pageOf = strings.NewReplacer(".github", "github", "README.md", "index.html", ".md", ".html").Replace
 
-func TestBook_HasEveryPage(t *testing.T) {
+func TestStatic_BookHasEveryPage(t *testing.T) {
 	site := readSite(t)
 	w, err := stages.Open(inRoot.Dir)
 	require.NoError(t, err)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"testing"
 
@@ -19,7 +20,7 @@ import (
 var update = flag.Bool("update", false, "draw the diagrams and the stills again")
 
 // This file sorts before stills_test.go, so -update draws the diagrams first. The site can't be built without them.
-func TestDiagrams_AreCurrent(t *testing.T) {
+func TestStatic_DiagramsAreCurrent(t *testing.T) {
 	w, err := stages.Open(inRoot.Dir)
 	require.NoError(t, err)
 	sources, err := book.Diagrams(w)
@@ -38,6 +39,9 @@ func TestDiagrams_AreCurrent(t *testing.T) {
 	require.ElementsMatch(t, slices.Collect(maps.Keys(sources)), drawn, `run "make browser UPDATE=1"`)
 }
 
+// drawnName matches the names that [book.DiagramFile] returns. Any other file in their directory isn't ours to delete.
+var drawnName = regexp.MustCompile(`^[0-9a-f]{12}\.svg$`)
+
 // drawDiagrams regenerates all the SVG files. If any diagram fails to render, the old files are kept.
 func drawDiagrams(t *testing.T, w stages.Workbook, sources map[string]string) {
 	p := open(t, "about:blank")
@@ -49,6 +53,12 @@ func drawDiagrams(t *testing.T, w stages.Workbook, sources map[string]string) {
 		pictures[file] = []byte(eval[string](p, fmt.Sprintf("draw(%q)", source)) + "\n")
 	}
 
-	require.NoError(t, os.RemoveAll(filepath.Join(w.Root, book.DiagramDir)))
+	old, err := stages.List(filepath.Join(w.Root, book.DiagramDir), ".svg")
+	require.NoError(t, err)
+	for _, file := range old {
+		if drawnName.MatchString(filepath.Base(file)) {
+			require.NoError(t, os.Remove(file))
+		}
+	}
 	require.NoError(t, stages.WriteTree(w.Root, pictures))
 }

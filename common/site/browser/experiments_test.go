@@ -166,7 +166,7 @@ func (p *page) saveRecordings() (files []string) {
 	return files
 }
 
-func TestExperiments_OthersSayThatTheyNeedShell(t *testing.T) {
+func TestStatic_OtherCommandsSayThatTheyNeedShell(t *testing.T) {
 	site := readSite(t)
 	for _, name := range site.ending(".html") {
 		for _, block := range strings.Split(string(site[name]), `<div class="book-code"`)[1:] {

@@ -23,6 +23,10 @@ var starters = map[string]func(ctx context.Context, dir string) (*webdriver.Brow
 // TestOtherBrowsers is a smoke test of the main features in Firefox and WebKit. The detailed tests run only in
 // Chromium.
 func TestOtherBrowsers(t *testing.T) {
+	if strings.Trim(*others, ",") == "" {
+		t.Skip(`the flag -in is missing; choose the browsers with "make browser IN=firefox,webkit"`)
+	}
+
 	for name := range strings.FieldsFuncSeq(*others, func(r rune) bool { return r == ',' }) {
 		t.Run(name, func(t *testing.T) {
 			site := serveSite(t)

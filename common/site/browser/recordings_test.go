@@ -88,7 +88,7 @@ var keepRecordings = flag.String("recordings", "", "an existing directory in whi
 
 // In every frame of the scenes and of some random runs, the caption, the arrows, the tally and the rows agree, both
 // while the frame plays and when it rests.
-func TestRecordings_FramesAreConsistent(t *testing.T) {
+func TestStatic_FramesAreConsistent(t *testing.T) {
 	w := workbook(t)
 	dir := cmp.Or(*keepRecordings, t.TempDir())
 	recordRuns(t, w, dir, "^TestRecord")

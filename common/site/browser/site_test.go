@@ -104,7 +104,7 @@ func (s siteFiles) compressedSize(t *testing.T, name string) int {
 
 var reference = regexp.MustCompile(` (href|src)="([^"]*)"`)
 
-func TestSite_HasNoDeadLink(t *testing.T) {
+func TestStatic_SiteHasNoDeadLink(t *testing.T) {
 	site := readSite(t)
 	for _, name := range site.ending(".html") {
 		for _, match := range reference.FindAllStringSubmatch(string(site[name]), -1) {
@@ -138,7 +138,7 @@ func isProgram(name string) bool {
 	return strings.HasPrefix(name, "playground/") || strings.HasPrefix(name, "puzzles/")
 }
 
-func TestSite_WebAssemblyIsSmall(t *testing.T) {
+func TestStatic_WebAssemblyIsSmall(t *testing.T) {
 	site := readSite(t)
 	programs := site.ending(".gzip")
 

@@ -6,8 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The smoke tests try one page of each kind. They're the only tests of the site that .ci/run runs for every change, so
-// keep them few and quick.
+// The smoke tests try one page of each kind. They're the only tests that open a page for every change, so keep them few
+// and quick.
 
 func TestSmoke_FrontPageElectsLeader(t *testing.T) {
 	p := openFront(t)
