@@ -81,6 +81,11 @@ type session struct {
 	Experiment string
 }
 
+// hasColumns reports whether a line of output is a row of a table, which mustn't wrap.
+func hasColumns(line string) bool {
+	return strings.Contains(strings.TrimSpace(line), "  ")
+}
+
 func (c converter) placeCommands(n *ast.FencedCodeBlock, commands []checks.Command) error {
 	s := session{Experiment: c.page.experiment(n)}
 	for i, command := range commands {

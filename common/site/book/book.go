@@ -29,7 +29,7 @@ import (
 //go:embed book.html
 var templateText string
 
-var templates = template.Must(template.New("").Parse(templateText))
+var templates = template.Must(template.New("").Funcs(template.FuncMap{"hasColumns": hasColumns}).Parse(templateText))
 
 // A builder holds the state shared by all pages. Its file paths are relative to the workbook's root.
 type builder struct {

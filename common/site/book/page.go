@@ -122,6 +122,7 @@ func (b *builder) readPage(file string) (*page, error) {
 	p := &page{Path: pagePath(file), file: file, source: source}
 	p.root = markdown.Parser().Parse(text.NewReader(source))
 	p.dropStills()
+	p.dropOmitted()
 	p.nameHeadings()
 	if len(p.Headings) == 0 || p.Headings[0].Level != 1 {
 		return nil, errors.New(`the page needs a title; begin it with "# "`)
@@ -152,6 +153,18 @@ func (p *page) dropStills() {
 		paragraph.RemoveChild(paragraph, n)
 		if !paragraph.HasChildren() {
 			paragraph.Parent().RemoveChild(paragraph.Parent(), paragraph)
+		}
+	}
+}
+
+// omitComment precedes a block that only makes sense on a forge, such as advice on starting the site.
+const omitComment = "<!-- site: omit -->"
+
+// dropOmitted removes each block that follows an omitComment.
+func (p *page) dropOmitted() {
+	for n := range nodes[*ast.HTMLBlock](p.root) {
+		if p.isHTML(n, omitComment) && n.NextSibling() != nil {
+			n.Parent().RemoveChild(n.Parent(), n.NextSibling())
 		}
 	}
 }
