@@ -220,9 +220,105 @@ func TestStaleness_IsUnknownAfterRestart(t *testing.T) {
 
 // How a leader bounds its staleness.
 
+func TestStaleness_HealthyLeaderServesBoundedRead(t *testing.T) {
+	for _, size := range []int{3, 1} {
+		synctest.Test(t, func(t *testing.T) {
+			must := rule.New(t, "a leader's freshAt keeps moving forward while a majority acknowledges its rounds").
+				Given("n1", "has led a healthy cluster of %d for a second", size)
+			c := newCluster(t, size)
+			c.put("n1", "x", "1")
+
+			time.Sleep(time.Second)
+
+			resp := c.do("n1", boundedGet("x"))
+			require.True(must, resp.OK, "n1 refused \"get x within %v\", which it must serve:\n%s",
+				readBound, errorOf(resp).Message)
+		})
+	}
+}
+
+func TestStaleness_MinorityProvesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a leader's freshAt stands still while no majority acknowledges a new round (D§6.4)").
+			Given("n1", "leads five nodes, and x is old").
+			Given("then", "n1 and n2 are cut off from the others").
+			Given("then", "n1 keeps sending rounds, but only n2 replies, so acked stays the same").
+			Given("then", "n3 takes over, and commits put x new")
+		c := newCluster(t, 5)
+		c.put("n1", "x", "old")
+		c.waitForHeartbeat()
+
+		c.isolate("n1", "n2")
+		c.lead("n3")
+		c.put("n3", "x", "new")
+
+		c.requireNoStaleRead(must, "n1", time.Now())
+	})
+}
+
+func TestStaleness_LateReplyProvesNothingAboutNow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a reply says nothing about what happened while it was on its way (D§6.4)").
+			Given("n1", "leads three nodes, and x is old").
+			Given("then", "n2 replies to a round, but the reply takes %v", 2*readBound).
+			Given("meanwhile", "n3 takes over, and commits put x new with n2").
+			Given("then", "the reply arrives, so acked rises")
+		c := newCluster(t, 3)
+		c.put("n1", "x", "old")
+		c.waitForHeartbeat()
+
+		c.isolate("n3")
+		c.setFault(fault{delay: 2 * readBound}, "n2>n1")
+		c.waitForHeartbeat()
+		c.setFault(fault{cut: true}, "n1>n2")
+		c.setFault(fault{}, "n2>n3", "n3>n2")
+		c.lead("n3")
+		c.put("n3", "x", "new")
+		acked := c.ackedRound("n1")
+
+		c.requireNoStaleRead(must, "n1", time.Now())
+		require.Greater(t, c.ackedRound("n1"), acked, "this test needs the reply to arrive after the write")
+	})
+}
+
+// A leader refuses reads until it has applied its no-op, but it keeps its freshAt when it steps down.
+func TestStaleness_NewLeaderWaitsForNoOp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a round says nothing about earlier leaders' writes, which a new leader's store may "+
+			"lack until an entry of its own term is committed (§8)").
+			Given("n1", "commits put x new with n2, and is cut off before n2 learns of the commit").
+			Given("then", "n2 takes over a second later").
+			Given("then", "n3 rejects n2's no-op because its log is too short, but that acknowledges the round").
+			Given("then", "n2 hears of a newer term, and serves reads as a follower")
+		c := newCluster(t, 3)
+		c.put("n1", "x", "old")
+		c.waitForHeartbeat()
+		c.isolate("n3")
+		c.put("n1", "x", "new")
+		written := time.Now()
+		c.isolate("n1")
+		time.Sleep(time.Second)
+
+		c.setFault(fault{}, "n2>n3")
+		c.setFault(fault{delay: tick}, "n3>n2")
+		c.forceLeader("n2")
+		c.setFault(fault{cut: true}, "n2>n3") // before n2 can send the missing entry
+		c.waitForHeartbeat()
+		require.NotZero(t, c.ackedRound("n2"), "this test needs n3 to acknowledge a round")
+		require.Equal(t, "old", c.value("n2", "x"), "this test needs n2 not to know that the write is committed")
+
+		newer := c.status("n2").Term + 1
+		c.deliver(raft.Message{From: "n3", To: "n2", Term: newer, AppendEntriesReply: &raft.AppendEntriesReply{}})
+
+		c.requireNoStaleRead(must, "n2", written)
+	})
+}
+
 func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
-	rule.Is(t, "a leader measures its staleness from the start of the latest heartbeat round that a majority "+
-		"acknowledged")
+	must := rule.New(t, "a leader measures its staleness from the start of the latest heartbeat round that a "+
+		"majority acknowledged").
+		Given("rounds", "1 to 6, sent at 100ms, 200ms and so on").
+		Given("now", "1s")
 
 	s := newStaleness()
 	at := func(ms int) time.Time { return s.started.Add(time.Duration(ms) * time.Millisecond) }
@@ -246,6 +342,7 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 		{"replies to two rounds are lost", leading(3), 4, 400},
 		{"a reply is late", leading(3), 2, 400},
 		{"the last round is acknowledged", leading(3), 6, 600},
+		{"another turn ends, with no new round", leading(3), 6, 600},
 		{"it's a follower", following(3), 0, 600},
 		{"it's the leader again", notCommitted, 0, 600},
 	} {
@@ -254,7 +351,8 @@ func TestStaleness_LeaderCountsFromAcknowledgedRound(t *testing.T) {
 		if test.want == 0 {
 			want = time.Time{}
 		}
-		require.Equal(t, want, s.freshAt, test.name)
+		must = must.Given("then", "%s: acked is %d", test.name, test.acked)
+		requireLeaderFreshAt(must, &s, want)
 	}
 }
 
@@ -281,7 +379,7 @@ func TestStaleness_EachTermHasItsOwnRounds(t *testing.T) {
 }
 
 func TestStaleness_RemembersLimitedRounds(t *testing.T) {
-	rule.Is(t, "a leader remembers a limited number of rounds and ignores acknowledgments of older rounds")
+	must := rule.New(t, "a leader remembers a limited number of rounds and ignores acknowledgments of older rounds")
 
 	s := newStaleness()
 	at := func(round int) time.Time { return s.started.Add(time.Duration(round) * time.Second) }
@@ -294,11 +392,12 @@ func TestStaleness_RemembersLimitedRounds(t *testing.T) {
 	}
 
 	const forgotten, oldestKept = 5, rounds - maxRounds + 1
+	must = must.Given("rounds", "1 to %d, one every second; s.sent begins with round %d", rounds, oldestKept)
 	s.update(leading(1), forgotten, at(rounds))
-	require.Zero(t, s.freshAt, "a forgotten round must prove nothing")
+	requireLeaderFreshAt(must.Given("acked", "%d", forgotten), &s, time.Time{})
 
 	s.update(leading(1), oldestKept, at(rounds))
-	require.Equal(t, at(oldestKept), s.freshAt, "the time as of which the node is fresh")
+	requireLeaderFreshAt(must.Given("acked", "%d", oldestKept), &s, at(oldestKept))
 }
 
 func TestStaleness_SnapshotsCountAsRounds(t *testing.T) {
@@ -545,6 +644,55 @@ func (c *cluster) requireStale(since time.Time, ids ...string) {
 		require.GreaterOrEqual(c.t, c.staleness(id), time.Since(since), "%s's staleness", id)
 		require.LessOrEqual(c.t, c.staleness(id), time.Since(since)+freshEnough, "%s's staleness", id)
 	}
+}
+
+// readBound is the staleness that boundedGet allows.
+const readBound = 300 * time.Millisecond
+
+func boundedGet(key string) api.Request {
+	r := get(key)
+	r.MaxStalenessMS = new(uint64(readBound.Milliseconds()))
+	return r
+}
+
+// requireNoStaleRead keeps reading x for a second from a node that lacks the write that was acknowledged at the given
+// time. The node must refuse these reads as soon as that write is older than they allow.
+func (c *cluster) requireNoStaleRead(must rule.T, id string, written time.Time) {
+	must.Helper()
+	for range time.Second / tick {
+		time.Sleep(tick)
+		synctest.Wait()
+
+		if resp := c.do(id, boundedGet("x")); resp.OK && time.Since(written) > readBound {
+			must.Fatalf("%s answered \"get x within %v\" with %q, although x was overwritten %v ago;\n"+
+				"it claims to be at most %dms stale, so its freshAt is later than it can prove",
+				id, readBound, *resp.Value, time.Since(written), *resp.StalenessMS)
+		}
+	}
+}
+
+func (c *cluster) ackedRound(id string) (round uint64) {
+	n := c.node(id)
+	n.locked(func() { round = n.core.AckedRound() })
+	return round
+}
+
+// requireLeaderFreshAt checks a leader's freshAt. want is zero if it must be unknown.
+func requireLeaderFreshAt(must rule.T, s *staleness, want time.Time) {
+	must.Helper()
+	show := func(at time.Time) string {
+		if at.IsZero() {
+			return "unknown"
+		}
+		return at.Sub(s.started).String()
+	}
+
+	harm := "refuse reads that it could safely serve"
+	if s.freshAt.After(want) {
+		harm = "pass off its values as fresh, although another leader may have overwritten them"
+	}
+	require.True(must, s.freshAt.Equal(want), "freshAt is %s; it must be %s\nthe node would %s",
+		show(s.freshAt), show(want), harm)
 }
 
 // leading returns the state of a leader that has committed and applied everything up to commit.

@@ -134,8 +134,8 @@ func (s *staleness) echoTime(e envelope, now time.Time) (at time.Time, valid boo
 	return s.started.Add(time.Duration(echo) * time.Microsecond), true
 }
 
-// update advances freshAt and returns it. A leader advances it to the send time of round acked, the latest round that a
-// majority has acknowledged. A follower advances it to the pending bound once that bound's entry has been applied.
+// update advances freshAt and returns it. A leader relies on its own rounds. A follower advances freshAt to the pending
+// bound once that bound's entry has been applied.
 func (s *staleness) update(node *state, acked uint64, now time.Time) (freshAt time.Time) {
 	if node.Role == raft.Leader {
 		s.updateLeader(node, acked, now)
@@ -150,8 +150,8 @@ func (s *staleness) update(node *state, acked uint64, now time.Time) (freshAt ti
 	return s.freshAt
 }
 
-// updateLeader advances freshAt to the time at which round number acked was sent. No newer leader had committed
-// anything by then, so this leader's store contains every write that had been acknowledged.
+// updateLeader advances freshAt as far as this leader can prove to be safe (D§6.4). acked is the latest round of its
+// term that a majority has acknowledged, or 0 if there is none.
 func (s *staleness) updateLeader(node *state, acked uint64, now time.Time) {
 	for len(s.sent) > 0 && s.sent[0].number < acked {
 		s.sent = s.sent[1:]
@@ -160,6 +160,8 @@ func (s *staleness) updateLeader(node *state, acked uint64, now time.Time) {
 		return // the store may lack writes that earlier leaders acknowledged
 	}
 
+	// No newer leader had committed anything when round acked was sent, so the store has every write that had been
+	// acknowledged by then. The replies prove nothing about any later time.
 	switch {
 	case len(s.sent) == 0 && acked > 0: // a single-node cluster sends no messages
 		s.advance(now)
