@@ -516,7 +516,7 @@ func TestClient_ValidatesRequests(t *testing.T) {
 	requireError(t, api.BadRequest, c.Put(t.Context(), "k", "\xff"))
 
 	_, _, err = c.CAS(t.Context(), "k", new("\xff"), "")
-	require.EqualError(t, err, `bad_request: "\xff" is not valid UTF-8`)
+	require.EqualError(t, err, "bad_request: a key or value is not valid UTF-8")
 }
 
 func TestClient_RejectsRequestLongerThanLine(t *testing.T) {

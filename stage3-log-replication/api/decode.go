@@ -86,7 +86,7 @@ func (r *Request) CheckCommand(command []byte) *Error {
 	// the string and could make it too long.
 	for _, s := range []*string{&r.Key, r.Value, r.Expect, &r.Prefix, &r.Delimiter, &r.After} {
 		if s != nil && !utf8.ValidString(*s) {
-			return Errorf(BadRequest, "%.40q contains invalid UTF-8", *s)
+			return Errorf(BadRequest, "a key or value contains invalid UTF-8")
 		}
 	}
 	return r.checkFields(command)

@@ -391,7 +391,8 @@ func TestNode_StopsAtEntryThatItCannotApply(t *testing.T) {
 
 			require.True(must, n.stopped(), "n2 is still running; handleReady must return the error of n.apply")
 			rule.Equal(must, "x", "1", c.value("n2", "x"))
-			require.ErrorContains(must, n.Close(), fmt.Sprintf("entry %d@%d, `%s`", last-1, term, command))
+			require.ErrorContains(must, n.Close(), fmt.Sprintf("entry %d@%d", last-1, term))
+			require.NotContains(must, n.Close().Error(), command, "the command may contain a secret")
 			require.ErrorContains(must, n.Close(), "upgrade this node")
 
 			c.restart("n2")

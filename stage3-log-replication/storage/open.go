@@ -33,7 +33,7 @@ type State struct {
 // the file untouched. It can't detect that the file is an old copy or that the directory was wiped. It can also mistake
 // damage at the end of the file for a torn write, if the power failed or the first line is damaged too.
 func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
-	owner := header{Version: logVersion, Cluster: cluster, Node: node}
+	owner := header{Version: LogVersion, Cluster: cluster, Node: node}
 	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
 	if err != nil {
 		return nil, State{}, err
@@ -90,10 +90,10 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 	err := json.Unmarshal(text, &h)
 
 	switch {
-	case !intact || err != nil && h.Version <= logVersion: // a newer version may have changed the other fields
+	case !intact || err != nil && h.Version <= LogVersion: // a newer version may have changed the other fields
 		return r.Damaged("its header is damaged")
-	case h.Version != logVersion:
-		return w.file.FormatError(h.Version, logVersion)
+	case h.Version != LogVersion:
+		return w.file.FormatError(h.Version, LogVersion)
 	case h.Node != owner.Node:
 		return files.OwnerError(w.file.Path(), h.Node, owner.Node)
 	case h.Cluster != owner.Cluster:

@@ -281,7 +281,7 @@ func TestOpen_RejectsBadHeader(t *testing.T) {
 
 	noNewline := files.AddChecksum([]byte(strings.TrimSuffix(headerLine, "\n")))
 	noHeader := files.EncodeLine([]byte("1"))
-	wrongType := files.EncodeLine(fmt.Appendf(nil, `{"version":%d,"node":1}`, logVersion))
+	wrongType := files.EncodeLine(fmt.Appendf(nil, `{"version":%d,"node":1}`, LogVersion))
 	for _, text := range []string{"", "hello\n", string(noNewline), string(noHeader), string(wrongType)} {
 		for _, firstLine := range []string{string(encodeSynced(0)), strings.Repeat("x", syncedSize)} {
 			_, err := openText(t, firstLine+text)
@@ -304,7 +304,7 @@ func TestOpen_RejectsOtherFormat(t *testing.T) {
 	_, _, err := open(disk)
 	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: the log uses format 99, but this program reads format %d; "+
 		"use the program that wrote it; to start over with an empty store, stop all nodes, "+
-		"then give each a new -data directory (in the lab, use a new -dir)", logVersion))
+		"then give each a new -data directory (in the lab, use a new -dir)", LogVersion))
 	require.Equal(t, other, readFile(t, disk, logPath), "a refused file stays as it is")
 }
 

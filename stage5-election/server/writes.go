@@ -102,8 +102,8 @@ func (n *Node) apply(e raft.Entry) error {
 
 	r, isWrite := api.DecodeCommand(e.Command)
 	if !isWrite {
-		return fmt.Errorf("can't apply the committed entry %v, %#.100q, which a newer version may have written; "+
-			"upgrade this node, and start it with the same data", e, e.Command)
+		return fmt.Errorf("can't apply the committed entry %v, which a newer version may have written; "+
+			"upgrade this node, and start it with the same data", e)
 	}
 	resp := n.store.Apply(uint64(e.Index), r)
 

@@ -10,10 +10,10 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// protocol is the version of the protocol between nodes. It's the stage's number, so nodes of different stages reject
+// Protocol is the version of the protocol between nodes. It's the stage's number, so nodes of different stages reject
 // each other. A node ignores fields that it doesn't know, so if you add a field that older nodes must not ignore,
 // change the version to a number that no stage uses.
-const protocol = 6
+const Protocol = 6
 
 // deliver decodes a message from another node and puts it into the inbox for the next turn. If it waited for the lock
 // instead, each connection could deliver only one message per fsync.
@@ -22,7 +22,7 @@ func (n *Node) deliver(from string, line []byte) error {
 	err := jsonv2.Unmarshal(line, &m)
 	misdirected := m.From != from || m.To != n.ID
 	if err != nil || misdirected {
-		return fmt.Errorf("invalid message from %s to %s: %.100q", from, n.ID, line)
+		return fmt.Errorf("invalid message from %s to %s: it is malformed, or names other nodes", from, n.ID)
 	}
 
 	select {

@@ -10,10 +10,10 @@ import (
 	"raftworkbook/stage6-compaction/raft"
 )
 
-// logVersion is the version of the file format. Each stage stores something new, so it's the stage's number.
+// LogVersion is the version of the file format. Each stage stores something new, so it's the stage's number.
 // A node ignores fields that it doesn't know, so if you add a field that older nodes must not ignore, change the
 // version to a number that no stage uses, and make Open convert the logs that have the old one.
-const logVersion = 6
+const LogVersion = 6
 
 // A header identifies the node that owns a log file, and describes the snapshot at the start of the file.
 type header struct {

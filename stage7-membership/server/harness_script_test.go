@@ -76,7 +76,7 @@ func (quiet) Log(...any) {}
 func (s *script) listenAs(id string) {
 	peer := transport.New(transport.Config{
 		ID:       s.id(id),
-		Protocol: protocol,
+		Protocol: Protocol,
 		Logf:     s.logf(id),
 		Admit:    func(transport.Handshake) *transport.Rejection { return nil },
 		Deliver: func(_ string, line []byte) error {

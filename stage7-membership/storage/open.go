@@ -35,7 +35,7 @@ type State struct {
 // the file untouched. It can't detect that the file is an old copy or that the directory was wiped. It can also mistake
 // damage at the end of the file for a torn write, if the power failed or the first line is damaged too.
 func Open(sys files.System, dir, node, newID string) (*WAL, State, error) {
-	owner := header{Version: logVersion, Node: node, Identity: Identity{ID: newID}}
+	owner := header{Version: LogVersion, Node: node, Identity: Identity{ID: newID}}
 	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
 	if err != nil {
 		return nil, State{}, err
@@ -101,10 +101,10 @@ func (w *WAL) readHeader(r *files.Reader, node string) error {
 	err := json.Unmarshal(text, &h)
 
 	switch {
-	case !intact || err != nil && h.Version <= logVersion: // a newer version may have changed the other fields
+	case !intact || err != nil && h.Version <= LogVersion: // a newer version may have changed the other fields
 		return r.Damaged("its header is damaged")
-	case h.Version != logVersion:
-		return w.file.FormatError(h.Version, logVersion)
+	case h.Version != LogVersion:
+		return w.file.FormatError(h.Version, LogVersion)
 	case h.Node != node && node != anyNode:
 		return fmt.Errorf("%s: the log belongs to node %s, not to %s; "+
 			"if this is %[2]s's current log and %[2]s isn't running elsewhere, use -id %[2]s; "+
