@@ -31,7 +31,7 @@ type State struct {
 //
 // Open only repairs damage that looks like the result of a crash. For any other damage, it returns an error and leaves
 // the file untouched. It can't detect that the file is an old copy or that the directory was wiped. It can also mistake
-// damage at the end of the file for a torn write, if the power failed or the first line is damaged too.
+// damage at the end of the file for a torn write, if the power failed too.
 func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
 	owner := header{Version: LogVersion, Cluster: cluster, Node: node}
 	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
@@ -62,12 +62,14 @@ func (w *WAL) read(owner header) (saved State, err error) {
 		return saved, err
 	}
 
+	var ends []int64 // the lengths that the first line may have recorded
 	for {
+		ends = append(ends, r.Offset())
 		w.end = r.Offset()
 		line := r.Line()
 		text, intact := files.DecodeLine(line)
 		if !intact {
-			return saved, w.checkEnd(r, firstLine, line)
+			return saved, w.checkEnd(r, firstLine, line, ends)
 		}
 
 		var next record
@@ -104,7 +106,7 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 
 // checkEnd is called when read reaches a line that isn't intact. It returns an error unless that line is the normal end
 // of the log or could have been torn by a crash.
-func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
+func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte, ends []int64) error {
 	rest, err := r.Rest()
 	if err != nil {
 		return err
@@ -115,10 +117,8 @@ func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
 	switch {
 	case known && w.end < synced:
 		return r.Damaged("damaged at byte %d, in data that was already synced", w.end)
-	case !known && files.HasIntactLine(rest):
-		// The first line is torn, so the synced length is unknown. But each record is synced before the next is
-		// written, so a crash can't leave an intact record after a bad one.
-		return r.Damaged("damaged at byte %d, before the last record", w.end)
+	case !known && !files.IsTorn(firstLine, ends, encodeSynced):
+		return r.Damaged("its first line is damaged, or was written for records that are missing")
 	case !known:
 		w.file.NoteRepair("rewrote its torn first line")
 	}

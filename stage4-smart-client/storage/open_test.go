@@ -75,7 +75,7 @@ func TestOpen_ToleratesTornRecord(t *testing.T) {
 				}
 
 				text := withSynced(string(file), start)
-				for _, text := range []string{text, damageFirstLine(text)} {
+				for _, text := range []string{text, withTornFirstLine(text)} {
 					got, err := openText(t, text)
 					require.NoError(t, err)
 					require.NotZero(t, got.hard.Term, "the node must find its term")
@@ -86,21 +86,36 @@ func TestOpen_ToleratesTornRecord(t *testing.T) {
 }
 
 func TestOpen_TornFirstLineExcusesOnlyDamageAtEnd(t *testing.T) {
-	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record, but fails if an intact line "+
-		"follows the damage")
+	rule.Is(t, "if the log file's first line is torn, Open drops a damaged last record, but fails if the line was "+
+		"written for a record that is damaged")
 
 	text, ends, want := threeRecords(t)
-	text = damageFirstLine(text)
+	text = withTornFirstLine(withSynced(text, ends[2])) // the power failed during the third record's fsync
 
 	got, err := openText(t, flip(text, ends[3]-6, 1)) // this byte is inside the record's last command
 	require.NoError(t, err)
 	requireContents(t, want[2], got)
 
 	_, err = openText(t, flip(text, ends[2]-6, 1))
-	require.EqualError(t, err, fmt.Sprintf("n1/raft.log: damaged at byte %d, before the last record", ends[1])+lost)
+	require.EqualError(t, err, badFirstLine)
 
 	_, err = openText(t, flip(text, ends[0]-6, 1)[:ends[0]])
 	require.EqualError(t, err, badHeader)
+}
+
+func TestOpen_DamagedFirstLineHidesNoLoss(t *testing.T) {
+	rule.Is(t, "Open fails if a bit of the first line has flipped and the synced records at the end are missing")
+
+	text, ends, _ := threeRecords(t)
+
+	for _, size := range []int{ends[1], ends[2], ends[3] - 5} {
+		for at := range syncedSize {
+			for bit := range 8 {
+				_, err := openText(t, flip(text[:size], at, 1<<bit))
+				require.EqualError(t, err, badFirstLine, "%d bytes are left, and byte %d is damaged", size, at)
+			}
+		}
+	}
 }
 
 // The process dies during an fsync, so the record is only in the page cache, where the next Open finds it. The test
@@ -132,7 +147,7 @@ func TestOpen_MarksKeptRecordsAsSynced(t *testing.T) {
 	rule.Is(t, "Open marks every record that it keeps as synced, so that later damage to it is detected")
 
 	text, ends, _ := threeRecords(t)
-	for _, before := range []string{withSynced(text, ends[2]), damageFirstLine(text)} {
+	for _, before := range []string{withSynced(text, ends[2]), withTornFirstLine(text)} {
 		disk := diskWithLog(t, []byte(before))
 		mustOpen(t, disk)
 		require.Equal(t, text, readLines(t, disk, logPath))
@@ -143,7 +158,7 @@ func TestOpen_ReportsEachRepairOnce(t *testing.T) {
 	rule.Is(t, "Open reports each repair that it makes, and has nothing to report the next time")
 
 	text, ends, _ := threeRecords(t)
-	disk := diskWithLog(t, []byte(damageFirstLine(text[:len(text)-5]))) // also cut off the last record
+	disk := diskWithLog(t, []byte(withTornFirstLine(withSynced(text[:len(text)-5], ends[2])))) // and a torn record
 
 	w, _ := mustOpen(t, disk)
 	const check = "; if the node didn't crash, check its disk"

@@ -14,13 +14,12 @@
 // checksum within it is disk damage and makes Open fail.
 //
 // The first line doesn't need its own fsync, because an older length is still a valid lower bound. If a crash tears
-// that line, Open accepts a bad record only if no intact line follows it.
+// that line, Open accepts it only if its pieces were written for records that are still intact.
 //
 // # Losses that go unnoticed
 //
-// Four kinds of data loss are indistinguishable from a crash or a first start: an old copy of the file, an empty
-// directory, damage to the last record that coincides with a power failure, and damage to both the first line and the
-// end of the file.
+// Three kinds of data loss are indistinguishable from a crash or a first start: an old copy of the file, an empty
+// directory, and damage to the last record that coincides with a power failure.
 //
 // The leader will resend the missing entries, but until it does, a committed entry may no longer be on a majority.
 // Suppose that an entry was committed on n1 and n2 in a three-node cluster. Then n1 dies, and n2 comes back empty. Now
@@ -86,6 +85,11 @@ func (w *WAL) write(line []byte, offset int64) error {
 	// This write doesn't need its own fsync. If a crash undoes it, the previous number is still a valid lower bound.
 	_, err := w.file.WriteAt(encodeSynced(w.end), 0)
 	return err
+}
+
+// KeepCopy copies the log, which ends with the given entry, to another file for the operator. It returns the path.
+func (w *WAL) KeepCopy(last raft.Index, term raft.Term) (string, error) {
+	return w.file.KeepCopy(uint64(last), uint64(term))
 }
 
 // Repairs describes what Open has repaired, with one line for each repair.

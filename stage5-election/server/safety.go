@@ -15,8 +15,8 @@ type leadership struct {
 // warnIfUnsafe logs a warning, once per term, if it finds proof in m that a term has had two leaders or that a leader
 // lacks a committed entry (Election Safety and Leader Completeness in Figure 3).
 //
-// The node keeps running. It may be the only one that knows that an entry is committed, and since the commit index
-// isn't saved, it would let the leader overwrite that entry after a restart.
+// The node keeps running, and keeps a copy of its log. It may be the only one that knows that an entry is committed,
+// and since the commit index isn't saved, it would let the leader overwrite that entry after a restart.
 func (n *Node) warnIfUnsafe(m raft.Message) {
 	a := m.AppendEntries
 	if a == nil || m.Term <= n.warnedTerm {
@@ -35,15 +35,28 @@ func (n *Node) warnIfUnsafe(m raft.Message) {
 	prev := raft.Entry{Index: a.PrevLogIndex, Term: a.PrevLogTerm}
 	isCurrent := m.Term >= s.Term // a deposed leader may well lack entries that were committed after its term
 
-	const advice = `see "Safety violations" in common/docs/operations.md`
 	switch {
 	case m.Term == n.lastLeader.term && m.From != n.lastLeader.id:
-		n.Logf("safety violation: %s and %s have both led term %d; %s", n.lastLeader.id, m.From, m.Term, advice)
+		n.reportViolation("%s and %s have both led term %d", n.lastLeader.id, m.From, m.Term)
 	case isCurrent && (conflicts(prev) || slices.ContainsFunc(a.Entries, conflicts)):
-		n.Logf("safety violation: %s leads term %d, but lacks entry %d@%d, which %s has committed; %s",
-			m.From, m.Term, s.CommitIndex, s.CommitTerm, n.ID, advice)
+		n.reportViolation("%s leads term %d, but lacks entry %d@%d, which %s has committed",
+			m.From, m.Term, s.CommitIndex, s.CommitTerm, n.ID)
 	default:
 		return
 	}
 	n.warnedTerm = m.Term
+}
+
+// reportViolation tells the operator of a safety violation. It copies the log first, because the operator may respond
+// by restarting the node.
+func (n *Node) reportViolation(format string, args ...any) {
+	s := n.core.Status()
+	path, err := n.wal.KeepCopy(s.LastIndex, s.LastTerm)
+
+	n.Logf(`safety violation: `+format+`; see "Safety violations" in common/docs/operations.md`, args...)
+	if err != nil {
+		n.Logf("can't keep a copy of the log (%v); copy raft.log yourself before you restart this node", err)
+		return
+	}
+	n.Logf("kept a copy of the log in %s", path)
 }

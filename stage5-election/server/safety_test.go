@@ -102,6 +102,30 @@ func TestSafety_WarnsOfLeaderThatLacksCommittedEntry(t *testing.T) {
 	}
 }
 
+func TestSafety_KeepsCopyOfLog(t *testing.T) {
+	rule.Is(t, "a node that warns of a violation keeps a durable copy of its log, which a later leader can't overwrite")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCommitted(t, entry(10, 5))
+		m := heartbeatAfter(entry(9, 5), "n3", "n2", 7)
+		m.AppendEntries.Entries = []raft.Entry{entry(10, 7)}
+
+		c.deliver(m)
+		require.Len(t, c.takeViolations(), 1)
+		c.restart("n2")
+		c.deliver(m)
+		require.EqualValues(t, 7, c.status("n2").LastTerm, "this test needs the leader to have overwritten 10@5")
+
+		const path = "data/raft.log.violation-10-5"
+		require.Len(t, c.logged("n2", path), 1, "the node must say where the copy is")
+		c.crash("n2")
+		require.NoError(t, c.disks["n2"].Rename(path, "data/raft.log"))
+		c.start("n2")
+		require.EqualValues(t, 10, c.status("n2").LastIndex)
+		require.EqualValues(t, 5, c.status("n2").LastTerm)
+	})
+}
+
 // newCommitted returns a cluster in which only n2 is running. Its log ends with last, which it has committed.
 func newCommitted(t *testing.T, last raft.Entry) *cluster {
 	c := newCluster(t, 3)

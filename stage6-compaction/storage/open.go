@@ -32,7 +32,7 @@ type State struct {
 //
 // Open only repairs damage that looks like the result of a crash. For any other damage, it returns an error and leaves
 // the file untouched. It can't detect that the file is an old copy or that the directory was wiped. It can also mistake
-// damage at the end of the file for a torn write, if the power failed or the first line is damaged too.
+// damage at the end of the file for a torn write, if the power failed too.
 func Open(sys files.System, dir, cluster, node string) (*WAL, State, error) {
 	owner := header{Version: LogVersion, Cluster: cluster, Node: node}
 	file, err := files.OpenLog(sys, dir, encodeTop(owner), advice)
@@ -67,12 +67,14 @@ func (w *WAL) read(owner header) (saved State, err error) {
 		return saved, err
 	}
 
+	var ends []int64 // the lengths that the first line may have recorded
 	for {
+		ends = append(ends, r.Offset())
 		w.end.Store(r.Offset())
 		line := r.Line()
 		text, intact := files.DecodeLine(line)
 		if !intact {
-			return saved, w.checkEnd(r, firstLine, line)
+			return saved, w.checkEnd(r, firstLine, line, ends)
 		}
 
 		var next record
@@ -125,7 +127,7 @@ func (w *WAL) readSnapshot(r *files.Reader) (raft.Snapshot, error) {
 
 // checkEnd is called when read reaches a line that isn't intact. It returns an error unless that line is the normal end
 // of the log or could have been torn by a crash.
-func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
+func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte, ends []int64) error {
 	rest, err := r.Rest()
 	if err != nil {
 		return err
@@ -136,10 +138,8 @@ func (w *WAL) checkEnd(r *files.Reader, firstLine, badLine []byte) error {
 	switch {
 	case known && w.end.Load() < synced:
 		return r.Damaged("damaged at byte %d, in data that was already synced", w.end.Load())
-	case !known && files.HasIntactLine(rest):
-		// The first line is torn, so the synced length is unknown. But each record is synced before the next is
-		// written, so a crash can't leave an intact record after a bad one.
-		return r.Damaged("damaged at byte %d, before the last record", w.end.Load())
+	case !known && !files.IsTorn(firstLine, ends, encodeSynced):
+		return r.Damaged("its first line is damaged, or was written for records that are missing")
 	case w.hard.Term < w.header.Snapshot.LastIncludedTerm:
 		return r.Damaged("the term that was saved with its snapshot is missing")
 	case !known:

@@ -375,7 +375,7 @@ func TestOpen_RejectsDamagedSnapshot(t *testing.T) {
 	rule.Is(t, "a node doesn't start if its snapshot, or the term that was saved with it, is damaged")
 
 	text, _ := smallLog(t, saveTerm(2, 1, 0, 3), takeSnapshot(2))
-	for _, text := range []string{text, damageFirstLine(text)} {
+	for _, text := range []string{text, withTornFirstLine(text)} {
 		at := strings.Index(text, "bbb")
 		for _, damaged := range []string{flip(text, at, 1), text[:at], text[:at] + "b" + text[at:]} {
 			_, err := openText(t, damaged)

@@ -417,6 +417,9 @@ func (h *handle) CheckName() error {
 	return nil
 }
 
+// MakePrivate does nothing, because a Disk has only one user.
+func (h *handle) MakePrivate() error { return nil }
+
 func (h *handle) Close() error {
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()

@@ -14,7 +14,7 @@ type DraftName string
 
 // A new log file uses one of these names until it is complete.
 const (
-	firstLog         DraftName = "raft.log.new"
+	newLog           DraftName = "raft.log.new"      // a node's first log, or a copy of its log
 	TakenSnapshot    DraftName = "snapshot.taken"    // starts with a snapshot that this node took
 	ReceivedSnapshot DraftName = "snapshot.received" // starts with a snapshot from the leader
 )
@@ -93,6 +93,14 @@ func (d *Draft) append(text []byte) error {
 	return nil
 }
 
+// Write appends text to the draft.
+func (d *Draft) Write(text []byte) (int, error) {
+	if err := d.append(text); err != nil {
+		return 0, err
+	}
+	return len(text), nil
+}
+
 // Copy appends the byte range [start, end) of another file to the draft.
 func (d *Draft) Copy(from io.ReaderAt, start, end int64) error {
 	const maxPiece = 1 << 20
@@ -163,7 +171,7 @@ func (d *Draft) rename(path string) error {
 //
 // After ErrLogKept, the log can be used as before. After any other error, it can only be closed.
 func (l *LogFile) Replace(d *Draft) error {
-	if err := l.CheckName(); err != nil {
+	if err := l.checkUntouched(); err != nil {
 		return d.discardAfter(err)
 	}
 
@@ -177,6 +185,8 @@ func (l *LogFile) Replace(d *Draft) error {
 	}
 
 	l.size = d.size
+	l.written = witness{}
+	l.synced = witness{}
 	return l.reopen()
 }
 
@@ -198,12 +208,13 @@ func (l *LogFile) reopen() error {
 	}
 
 	l.File = file
-	return nil
+	l.header, err = l.readWitness(FirstLineSize)
+	return err
 }
 
-// RemoveDrafts removes unfinished snapshots left behind by a crash and records each removal in Repairs.
+// RemoveDrafts removes unfinished files left behind by a crash and records each removal in Repairs.
 func (l *LogFile) RemoveDrafts() error {
-	for _, name := range []DraftName{TakenSnapshot, ReceivedSnapshot} {
+	for _, name := range []DraftName{newLog, TakenSnapshot, ReceivedSnapshot} {
 		path := join(l.dir, string(name))
 		err := l.sys.Remove(path)
 		if errors.Is(err, fs.ErrNotExist) {

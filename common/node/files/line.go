@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"hash/crc32"
+	"slices"
 )
 
 // NoChecksum reserves the space for a line's checksum, which covers the rest of the line and its newline.
@@ -31,12 +32,33 @@ func DecodeLine(line []byte) (text []byte, intact bool) {
 	return text, found && bytes.HasSuffix(text, []byte("\n")) && string(sum) == Checksum(text)
 }
 
-// HasIntactLine reports whether any line of text has the right checksum.
-func HasIntactLine(text []byte) bool {
-	for line := range bytes.Lines(text) {
-		if _, intact := DecodeLine(line); intact {
+// IsTorn reports whether a crash could have left line as the first line of a log whose intact records end at the given
+// offsets. After each record, a node overwrites that line with encode(end), so a torn write leaves a mixture of the
+// lines for neighboring records. Any other line is damaged, or was written for records that are now missing.
+func IsTorn(line []byte, ends []int64, encode func(end int64) []byte) bool {
+	// One crash mixes two lines, and each further crash during the repair can add another. With many more, almost any
+	// line would count as a mixture.
+	const maxMixed = 4
+
+	var recent [][]byte
+	for _, end := range ends {
+		recent = append(recent, encode(end))
+		if len(recent) > maxMixed {
+			recent = recent[1:]
+		}
+		if isMixture(line, recent) {
 			return true
 		}
 	}
 	return false
+}
+
+// isMixture reports whether each byte of line is found at the same position in one of the sources.
+func isMixture(line []byte, sources [][]byte) bool {
+	for i, b := range line {
+		if !slices.ContainsFunc(sources, func(source []byte) bool { return source[i] == b }) {
+			return false
+		}
+	}
+	return true
 }

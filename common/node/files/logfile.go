@@ -15,11 +15,15 @@ import (
 // most writes don't change the file's size, which makes their fsync cheaper.
 const GrowBy = 64 << 10
 
+// FirstLineSize is the length of a log's first line, which is the only line that a node ever overwrites. The header
+// follows it.
+const FirstLineSize = 32
+
 var newlines = bytes.Repeat([]byte("\n"), GrowBy)
 
 // A LogFile is the log (StageLog) in a data directory. The directory stays locked while the LogFile is open. A new log
 // is always written under a temporary name and renamed only once it is complete and synced. Each stage's storage
-// package defines the contents.
+// package defines the contents, which begin with a first line of FirstLineSize and a header with a checksum.
 type LogFile struct {
 	File // the open log; Replace swaps it for the next one
 
@@ -30,6 +34,9 @@ type LogFile struct {
 	advice Advice
 
 	repairs []string
+
+	header, synced witness // of the header, and of the last record that was synced
+	written        witness // of the last record that was written
 }
 
 // Advice tells the operator what to do about a log that can't be used. The caller provides it, because a remedy that is
@@ -43,7 +50,24 @@ type Advice struct {
 // must exist) and a log with first as its initial contents.
 //
 // The directory is durable once OpenLog returns, but a newly created log is not durable until SyncDir is called.
+//
+// OpenLog makes the log private, because one that was unpacked from a backup may be readable by other users.
 func OpenLog(sys System, dir string, first []byte, advice Advice) (*LogFile, error) {
+	l, err := lockAndOpen(sys, dir, first, advice)
+	if err != nil {
+		return nil, err
+	}
+
+	if l.MakePrivate() != nil { // only its owner may change a file's mode
+		if err := l.replaceWithCopy(); err != nil {
+			l.Close()
+			return nil, fmt.Errorf("can't make %s private: %w", l.Path(), err)
+		}
+	}
+	return l, nil
+}
+
+func lockAndOpen(sys System, dir string, first []byte, advice Advice) (*LogFile, error) {
 	if err := MakeDir(sys, dir); err != nil {
 		return nil, err
 	}
@@ -60,7 +84,8 @@ func OpenLog(sys System, dir string, first []byte, advice Advice) (*LogFile, err
 	return l, nil
 }
 
-// OpenExistingLog is like OpenLog, but creates nothing.
+// OpenExistingLog is like OpenLog, but fails if there is no log. It replaces the log with a copy, because the file may
+// be a hard link to a node's own log, which this directory's lock doesn't protect.
 func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	found, err := hasLog(sys, dir, advice)
 	if err != nil {
@@ -69,7 +94,16 @@ func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	if !found {
 		return nil, fmt.Errorf("%s has no log; specify a data directory or backup that contains raft.log", dir)
 	}
-	return OpenLog(sys, dir, nil, advice)
+
+	l, err := lockAndOpen(sys, dir, nil, advice)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.replaceWithCopy(); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
 }
 
 // findOwnDir comes before any advice to use a new directory, in which the node would start with an empty log.
@@ -154,14 +188,12 @@ func (l *LogFile) open(first []byte) error {
 			return err
 		}
 	}
-
-	l.File, err = l.sys.Open(l.Path())
-	return err
+	return l.reopen()
 }
 
 // create creates the log atomically: a crash leaves all of it or nothing.
 func (l *LogFile) create(text []byte) error {
-	d, err := l.NewDraft(firstLog, text)
+	d, err := l.NewDraft(newLog, text)
 	if err != nil {
 		return err
 	}
@@ -176,6 +208,7 @@ func (l *LogFile) Path() string { return LogPath(l.dir) }
 
 // WritePadded is like WriteAt, but pads the file to a multiple of GrowBy. It may overwrite the spare capacity of text.
 func (l *LogFile) WritePadded(text []byte, offset int64) error {
+	l.written = newWitness(text, offset)
 	if end := offset + int64(len(text)); end > l.size {
 		l.size = (end + GrowBy - 1) / GrowBy * GrowBy // rounds up
 		text = append(text, newlines[:l.size-end]...)
@@ -191,13 +224,26 @@ func (l *LogFile) Truncate(size int64) error {
 	return l.File.Truncate(size)
 }
 
-// Sync makes everything written so far durable. It fails if the log was deleted, moved or replaced by a rename, because
-// writes to such a file still succeed but would be missing after a restart.
+// Sync makes everything written so far durable. It fails if another program has deleted, moved, replaced or overwritten
+// the log, because writes to such a file still succeed but would be missing after a restart.
 func (l *LogFile) Sync() error {
 	if err := l.File.Sync(); err != nil {
 		return err
 	}
-	return l.CheckName()
+	if err := l.checkUntouched(); err != nil {
+		return err
+	}
+
+	l.synced = l.written
+	return nil
+}
+
+// checkUntouched returns an error if the log is no longer the file that this node has been writing.
+func (l *LogFile) checkUntouched() error {
+	if err := l.CheckName(); err != nil {
+		return err
+	}
+	return l.checkWitnesses()
 }
 
 // CheckName is like File.CheckName, but its error tells the operator what to do. A move to another file system makes a
