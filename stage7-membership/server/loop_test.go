@@ -148,6 +148,27 @@ func TestFollower_AppliesOnlyCommittedEntries(t *testing.T) {
 	})
 }
 
+func TestFollower_SavesUncommittedEntries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := rule.New(t, "a node saves an entry when it enters the log, without waiting for it to be committed "+
+			"(Figure 2, persistent state)").
+			Given("n2", "receives an entry that is in Ready.Entries, but not yet in Ready.Committed").
+			Given("then", "its power fails")
+		c := newCluster(t, 3)
+		c.crash("n1")
+		s := c.status("n2")
+		e := raft.Entry{Index: s.LastIndex + 1, Term: s.Term}
+
+		c.deliver(raft.Message{From: "n1", To: "n2", Term: s.Term, AppendEntries: &raft.AppendEntries{
+			PrevLogIndex: s.LastIndex, PrevLogTerm: s.LastTerm, Entries: []raft.Entry{e},
+		}})
+		c.crash("n2")
+		c.start("n2")
+
+		rule.Equal(must, "after a restart, its last index", e.Index, c.status("n2").LastIndex)
+	})
+}
+
 func TestNode_AppliesAllBatchesInOneTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		must := rule.New(t, "a node applies several committed batches in one turn if that takes less than a tick").
