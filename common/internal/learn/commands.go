@@ -17,6 +17,7 @@ const help = `  h       show the next hint; after the second hint, show the solu
   n or s  go to the next exercise, or skip this one; your files are kept
   l       list the stage's exercises; type a number to open one
   t       test again
+  a       test all the exercises that are marked ?, in every stage
   w       find a simulated run that goes wrong, and watch it in a browser
   r       run a cluster with your code
   reset   start this exercise over, keeping a copy of your files
@@ -29,6 +30,8 @@ type lesson struct {
 	step courseStep
 	// tested holds the current exercise or, in the "together" step, the exercises that were solved when it began.
 	tested []folder
+
+	shownComment string // the doc comment that this step has printed, if any
 }
 
 // start opens the named exercise. Without a name, it shows the reader's progress and resumes where they left off.
@@ -56,7 +59,9 @@ func (l *lesson) start(ctx context.Context, selected []stages.Stage, name string
 		return l.open(ctx, named)
 	}
 
-	if err := l.retest(ctx, courses, untested); err != nil {
+	// Rebuild lost progress files. Verdicts that have merely expired can wait, because an update may expire them all.
+	hasVerdict := func(f folder) bool { return f.progress().Tested != "" }
+	if err := l.retest(ctx, slices.DeleteFunc(inState(courses, untested), hasVerdict)); err != nil {
 		return err
 	}
 	next := resume(courses)
@@ -109,8 +114,9 @@ func (l *lesson) executeInExercise(ctx context.Context, command string) error {
 // open makes s the current step, prints its task, and tests any code that the reader has already written.
 func (l *lesson) open(ctx context.Context, s courseStep) error {
 	l.stopJob()
-	for _, f := range l.tested {
-		if f.state() == untested {
+	if len(l.tested) > 0 && !l.step.isTogether() {
+		f := l.step.folder()
+		if state := f.state(new(exercise.Hasher)); state == untested || state == expired {
 			l.say("The tests for %s didn't finish. They'll run again at the end of the stage.", f.Name)
 		}
 	}
@@ -119,14 +125,9 @@ func (l *lesson) open(ctx context.Context, s courseStep) error {
 	}
 
 	f := s.folder()
-	if err := f.createBlank(); err != nil {
+	if err := l.handOut(f); err != nil {
 		return err
 	}
-	given, err := f.Given()
-	if err == nil {
-		err = l.refresh(f.directory, givenFile, given)
-	}
-	l.report(err)
 	l.report(f.update(func(p *progress) { p.Opened = time.Now() }))
 
 	l.enter(s, f)
@@ -135,7 +136,9 @@ func (l *lesson) open(ctx context.Context, s courseStep) error {
 	file, line := a.Locate()
 	l.say("\n── Stage %d, %d of %d: %s (about %d minutes)\n",
 		s.stage.Number, s.index+1, len(s.folders), f.Name, f.Minutes)
-	l.say("%s\n\n%s:%d\n", wrap(f.Task), cmp.Or(file, f.mainFile()), line)
+	l.say("%s\n", wrap(f.Task))
+	l.showComment(f)
+	l.say("%s:%d\n", cmp.Or(file, f.mainFile()), line)
 	l.say("%s\n%s", wrap(advice(f)), shortHelp)
 
 	if !a.IsBlank() {
@@ -161,12 +164,13 @@ func advice(f folder) string {
 }
 
 func (l *lesson) openTogether(ctx context.Context, s courseStep) error {
-	// Retest the unsolved attempts, because the stage's code may have changed.
-	if err := l.retest(ctx, []course{s.course}, untested, failing); err != nil {
+	// A failure may have been bad luck, such as a timeout on a busy machine.
+	only := []course{s.course}
+	if err := l.retest(ctx, inState(only, untested, expired, failing)); err != nil {
 		return err
 	}
 
-	l.enter(s, s.solved()...)
+	l.enter(s, inState(only, solved)...)
 	l.say("\n── Stage %d: your functions together\n\n%s", s.stage.Number, s.list())
 	if len(l.tested) < len(s.folders) {
 		l.say("Exercises without a ✓ use the workbook's solution. Type a number to go back.")
@@ -179,6 +183,7 @@ func (l *lesson) enter(s courseStep, tested ...folder) {
 	l.step = s
 	l.tested = tested
 	l.hints = 0
+	l.shownComment = ""
 	l.files = l.scanFiles()
 }
 

@@ -79,18 +79,13 @@ func (f folder) attempt() (exercise.Attempt, error) {
 	return a, nil
 }
 
-// createBlank creates the file with the function stub, unless it already exists or another file has the function.
-func (f folder) createBlank() error {
-	blank, err := f.Blank()
-	if err != nil {
-		return err
-	}
-
+// createStub creates the main file, unless it already exists or another file has the function.
+func (f folder) createStub(stub []byte) error {
 	a, _ := f.attempt() // opening the exercise will show any error
 	if file, _ := a.Locate(); file != "" {
 		return nil
 	}
-	return f.create(f.Name+".go", blank)
+	return f.create(f.Name+".go", stub)
 }
 
 // startOver moves the reader's files to a backup directory and returns its path.

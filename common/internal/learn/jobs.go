@@ -43,12 +43,16 @@ func (l *lesson) judge(ctx context.Context, f folder, s *screen) error {
 		return err
 	}
 
+	fingerprint := new(exercise.Hasher).Attempt(a) // first, so that an edit during the tests expires their verdict
 	err = testAttempt(ctx, a, s)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if exercise.IsVerdict(err) {
-		l.report(f.saveVerdict(a, err == nil))
+		l.report(f.update(func(p *progress) {
+			p.Tested = fingerprint
+			p.Passed = err == nil
+		}))
 	}
 	return err
 }
@@ -77,17 +81,40 @@ func (s *screen) beginPart(name string) {
 	s.begin("  %s", name)
 }
 
-// retest tests every attempt that is in one of the given states. This also rebuilds lost progress files.
-func (l *lesson) retest(ctx context.Context, courses []course, states ...state) error {
-	for _, c := range courses {
-		for _, f := range c.folders {
-			if ctx.Err() == nil && slices.Contains(states, f.state()) {
-				l.begin("Testing what you wrote in %s", f.dir)
-				l.judge(ctx, f, newScreen(io.Discard)) // the reader will see any failure on opening the exercise
-			}
+// retest tests the attempts in the given folders, and only saves their verdicts.
+func (l *lesson) retest(ctx context.Context, folders []folder) error {
+	for _, f := range folders {
+		if ctx.Err() == nil {
+			l.begin("Testing what you wrote in %s", f.dir)
+			l.judge(ctx, f, newScreen(io.Discard)) // the reader will see any failure on opening the exercise
 		}
 	}
 	return ctx.Err()
+}
+
+func (l *lesson) testExpired(ctx context.Context) error {
+	var courses []course
+	for _, s := range l.workbook.Stages {
+		c, err := loadCourse(l.workbook, s)
+		if err != nil {
+			return err
+		}
+		courses = append(courses, c)
+	}
+
+	folders := inState(courses, expired)
+	if err := l.retest(ctx, folders); err != nil {
+		return err
+	}
+
+	l.say("%s", overview(courses))
+	var h exercise.Hasher
+	for _, f := range folders {
+		if f.state(&h) != solved {
+			l.say("%s didn't pass. To see why, run: make learn STAGE=%d EX=%[1]s", f.Name, f.Stage.Number)
+		}
+	}
+	return nil
 }
 
 func (l *lesson) testTogether(ctx context.Context) error {

@@ -1,10 +1,9 @@
 package learn
 
 import (
-	"crypto/sha256"
 	"encoding/json"
-	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"raftworkbook/common/internal/exercise"
@@ -15,10 +14,12 @@ type progress struct {
 	Opened time.Time
 	Tested string // the fingerprint of the attempt that was tested last
 	Passed bool
+	Stub   string `json:",omitempty"` // the checksum of the stub that the reader was given
 
-	// The project uses these fields instead.
-	Step     string          `json:",omitempty"` // the most recently opened step
-	Verdicts map[string]bool `json:",omitempty"` // whether each step passed when it was last tested
+	// The project uses these fields instead of the first three.
+	Step       string            `json:",omitempty"` // the most recently opened step
+	Verdicts   map[string]bool   `json:",omitempty"` // whether each step passed when it was last tested
+	StepTested map[string]string `json:",omitempty"` // each step's fingerprint at that time
 }
 
 // progress reads the folder's progress. A file that is missing or damaged counts as empty.
@@ -43,57 +44,63 @@ func (d directory) update(change func(*progress)) error {
 	return d.replace(progressFile, append(text, '\n'))
 }
 
-func (f folder) saveVerdict(a exercise.Attempt, passed bool) error {
-	return f.update(func(p *progress) {
-		p.Tested = fingerprint(a)
-		p.Passed = passed
-	})
-}
-
-// fingerprint hashes the reader's files along with the exercise's test names and solution, so that a saved verdict
-// expires when any of them changes.
-func fingerprint(a exercise.Attempt) string {
-	solution, _ := a.Solution()                                             // testing will report any error
-	text := fmt.Appendf(nil, "%q %q %q", a.Files, a.Tests, solution.Text()) // fmt sorts a map's keys
-	return fmt.Sprintf("%x", sha256.Sum256(text))
-}
-
-// A state describes the reader's progress on an exercise.
+// A state describes the reader's progress on an exercise, or on a step of the project.
 type state int
 
 const (
-	blank state = iota
-	untested
+	blank    state = iota
+	untested       // there's no verdict on the current fingerprint
+	expired        // like untested, but the last verdict was a pass
 	failing
 	solved
 )
 
-func (f folder) state() state {
-	a, err := f.attempt()
-	p := f.progress()
+// stateOf returns the state of some code, given its last verdict and whether its fingerprint is still the same.
+func stateOf(passed, isCurrent bool) state {
 	switch {
-	case err != nil:
-		return failing // opening the exercise will show the error
-	case a.IsBlank():
-		return blank
-	case p.Tested != fingerprint(a):
-		return untested
-	case p.Passed:
+	case isCurrent && passed:
 		return solved
+	case isCurrent:
+		return failing
+	case passed:
+		return expired
 	}
-	return failing
+	return untested
 }
 
-const legend = "✓ solved   ~ started   · not started"
+func (f folder) state(h *exercise.Hasher) state {
+	a, err := f.attempt()
+	if err != nil {
+		return failing // opening the exercise will show the error
+	}
+	if a.IsBlank() {
+		return blank
+	}
+
+	p := f.progress()
+	return stateOf(p.Passed, p.Tested == h.Attempt(a))
+}
 
 func (s state) mark() string {
 	switch s {
 	case blank:
 		return "·"
+	case expired:
+		return "?"
 	case solved:
 		return "✓"
 	}
 	return "~"
+}
+
+// legend explains the marks of a list that has the given states.
+func legend(states []state) string {
+	text := "  ✓ solved   ~ started   · not started"
+	if slices.Contains(states, expired) {
+		text += "\n  ? solved earlier, but the workbook or your code has changed since." +
+			"\n    Your solution is still there. Type a to test it again."
+	}
+	return text
 }
 
 // saved returns the modification time of the exercise's main file, or the zero time if it doesn't exist.
