@@ -248,6 +248,94 @@ func TestChange_NextLeaderContinues(t *testing.T) {
 
 // Our design: repeating and cancelling a change.
 
+// The members command tells the operator which nodes the cluster still needs, from CommittedConfiguration.
+func TestChange_SecondRequestHidesNoNeededNode(t *testing.T) {
+	must := rule.New(t, "whatever else a leader is asked to do, CommittedConfiguration lists a removed node until its "+
+		"removal is committed").
+		Given("n1", "replaces n3 with n4, but the change's last entry reaches no other node")
+	c := bootstrapCluster(t, 3)
+	c.startEmpty("n4")
+	c.deliverAll()
+	leader := c.nodes["n1"]
+	leader.beginChange("n1 n2 n4")
+	c.drop = func(raft.Message) bool { return leader.config().Next == nil }
+	c.heartbeats(3)
+	c.nodes["n2"].requireConfig(rule.Needs(must, "a change enters joint consensus once the learners have caught up"),
+		joint("n1 n2 n3", "n1 n2 n4"))
+
+	err := leader.ChangeMembers(group("n1 n2 n4 n5"))
+	committed := leader.CommittedConfiguration()
+	must = must.Given("then", "a request to add n5 is %s", outcome(err)).
+		Given("then", "n1 reports %s as committed", literals(committed))
+	if !slices.Contains(raft.IDs(committed.Members()), "n3") {
+		must = must.Given("then", "the operator switches n3 off")
+		c.stop("n3")
+	}
+	c.stop("n1")
+	c.drop = nil
+
+	require.True(must.Given("then", "n1 crashes"), c.campaign("n2") || c.campaign("n4"),
+		"the cluster is down: n2 and n4 are still in joint consensus, so they can't\nelect a leader without n3")
+}
+
+func TestChange_SecondRequestCommitsNothing(t *testing.T) {
+	must := rule.New(t, "whatever else a leader is asked to do, CommittedConfiguration never returns a configuration "+
+		"that isn't committed")
+
+	for _, c := range []raft.Configuration{learners("n1 n2 n3", "n1 n2 n4"), joint("n1 n2 n3", "n1 n2 n4")} {
+		for _, next := range []string{"n1 n2", "n1 n2 n3"} {
+			n := newLeaderInState(t, c, configUncommitted)
+
+			err := n.ChangeMembers(group(next))
+
+			must := must.Given("n1", "has appended %s, but not committed it", literals(c)).
+				Given("then", "a request for the voters %s is %s", next, outcome(err))
+			require.False(must, literals(n.CommittedConfiguration()) == literals(c),
+				"n1 now reports that entry as committed, although the next leader may overwrite it")
+		}
+	}
+}
+
+func TestChange_SecondRequestDoesNotUndoFirst(t *testing.T) {
+	rule.Is(t, "a change that is in progress runs to its end, unless it's cancelled in time")
+
+	const (
+		other  = "a request for something else never drops the change that is in progress"
+		cancel = "once a change's new voters count towards majorities, the change can't be cancelled"
+	)
+	learning := learners("n1 n2 n3", "n1 n2 n4")
+	both := joint("n1 n2 n3", "n1 n2 n4")
+	moved := []raft.Member{{ID: "n1"}, {ID: "n2", Peer: "new"}, {ID: "n3"}}
+
+	for _, tt := range []struct {
+		rule    string
+		c       raft.Configuration
+		request string
+		next    []raft.Member
+	}{
+		{other, learning, "remove n2", group("n1 n3")},
+		{other, learning, "update n2's address", moved},
+		{other, both, "remove n2", group("n1 n3")},
+		{cancel, both, "keep the voters n1 n2 n3", group("n1 n2 n3")},
+	} {
+		n := newLeaderInState(t, tt.c, allCommitted)
+
+		err := n.ChangeMembers(tt.next)
+		for range 5 { // enough for all the steps of a change
+			n.tick(heartbeatTicks)
+			n.ack(n.Status().LastIndex, "n2 n3 n4")
+		}
+
+		must := rule.New(t, tt.rule).
+			Given("n1", "is replacing n3 with n4, and has committed %s", literals(tt.c)).
+			Given("then", "a request to %s is %s", tt.request, outcome(err)).
+			Given("then", "every node keeps up")
+		require.True(must, row(n.config().Voters) == "n1 n2 n4",
+			"the voters end up as %s, so the replacement was lost, and the cluster\nstill depends on n3",
+			row(n.config().Voters))
+	}
+}
+
 func TestChange_RepeatedCallHasNoEffect(t *testing.T) {
 	must := rule.New(t, "repeating the latest change, whether it's in progress or complete, succeeds and has no effect")
 
@@ -454,6 +542,14 @@ func newLeaderAtStep(t testing.TB, next []raft.Member, step int, events string) 
 }
 
 func row(members []raft.Member) string { return strings.Join(raft.IDs(members), " ") }
+
+// outcome describes the result of ChangeMembers.
+func outcome(err error) string {
+	if err != nil {
+		return "refused"
+	}
+	return "accepted"
+}
 
 // literals formats configurations as they're written in Go.
 func literals(configs ...raft.Configuration) string {
