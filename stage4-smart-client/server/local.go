@@ -44,7 +44,7 @@ func (n *Node) Status() *api.NodeStatus {
 		CommitIndex:  uint64(s.CommitIndex),
 		AppliedIndex: uint64(s.AppliedIndex),
 
-		StalenessMS: s.stalenessMS(),
+		StalenessMS: s.stalenessMS(n.clock.Now()),
 	}
 }
 

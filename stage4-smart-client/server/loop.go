@@ -72,7 +72,7 @@ func (n *Node) step(m envelope) {
 	if n.core.Status().CommitTerm != m.Term {
 		m.Age = 0 // unknown
 	}
-	n.staleness.unwrap(m, time.Now())
+	n.staleness.unwrap(m, n.clock.Now())
 }
 
 // handleReady saves, sends and applies each Ready. Saving comes first, so that a crash can't take back anything that
@@ -105,7 +105,7 @@ func (n *Node) handleReady() error {
 func (n *Node) updateState() {
 	before := n.state()
 	after := &state{Status: n.core.Status()}
-	after.freshAt = n.staleness.update(after, n.core.AckedRound(), time.Now())
+	after.freshAt = n.staleness.update(after, n.core.AckedRound(), n.clock.Now())
 	n.lastState.Store(after)
 
 	if !after.leads(before.Term) {

@@ -20,7 +20,7 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 
 	// 2. Check that the store is fresh enough. It can only get fresher, so the bound will still hold in step 3.
 	why := whyUnreadable(s)
-	age := s.stalenessMS()
+	age := s.stalenessMS(n.clock.Now())
 	limit := r.MaxStalenessMS // nil if the client accepts any staleness
 	switch {
 	case !caughtUp(s):
@@ -44,11 +44,11 @@ func (n *Node) staleRead(r api.Request, deadline time.Time) api.Response {
 }
 
 // stalenessMS returns an upper bound on the store's staleness in milliseconds, or nil if no bound is known.
-func (s *state) stalenessMS() *uint64 {
+func (s *state) stalenessMS(now time.Time) *uint64 {
 	if s.freshAt.IsZero() {
 		return nil
 	}
-	roundedUp := time.Since(s.freshAt) + time.Millisecond - 1
+	roundedUp := now.Sub(s.freshAt) + time.Millisecond - 1
 	return new(uint64(roundedUp.Milliseconds()))
 }
 

@@ -2,7 +2,6 @@ package server
 
 import (
 	"fmt"
-	"time"
 
 	jsonv2 "github.com/go-json-experiment/json" // several times faster than encoding/json for log entries
 	"github.com/go-json-experiment/json/jsontext"
@@ -43,7 +42,7 @@ var sameBytes = jsonv2.JoinOptions(
 // send encodes each message as a line of JSON and hands it to the transport, which never blocks.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		line, err := jsonv2.Marshal(n.staleness.wrap(m, time.Now()), sameBytes)
+		line, err := jsonv2.Marshal(n.staleness.wrap(m, n.clock.Now()), sameBytes)
 		if err != nil {
 			panic(err) // can't happen: the commands are already valid JSON
 		}

@@ -60,6 +60,29 @@ func TestStaleness_GrowsWhileNodeIsIsolated(t *testing.T) {
 	}
 }
 
+func TestStaleness_CountsSuspendedTime(t *testing.T) {
+	rule.Is(t, "a node's staleness includes the time for which its machine was suspended")
+
+	for _, id := range []string{"n1", "n3"} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.waitForHeartbeat()
+			read := staleGet("x")
+			read.MaxStalenessMS = new(uint64(3000))
+
+			c.isolate(id)
+			c.node(id).clock.Skip(time.Minute)
+
+			require.GreaterOrEqual(t, c.staleness(id), time.Minute)
+			requireError(t, api.Stale, c.do(id, read))
+
+			c.heal()
+			time.Sleep(reconnectTime)
+			c.requireFresh("n1", "n2", "n3")
+		})
+	}
+}
+
 // A deposed leader and the followers that still hear from it must not appear fresh or make other nodes appear fresh.
 func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -86,7 +86,7 @@ func (n *Node) step(m envelope) {
 	if n.core.Status().CommitTerm != m.Term {
 		m.Age = 0 // unknown
 	}
-	n.staleness.unwrap(m, time.Now())
+	n.staleness.unwrap(m, n.clock.Now())
 }
 
 // handleReady saves, sends and applies each Ready. A leader's appends may go out before it saves, because they promise
@@ -138,7 +138,7 @@ func (n *Node) updateState() {
 	before := n.state()
 	after := &state{Status: n.core.Status(), appliedTerm: n.appliedTerm}
 	after.ackedRound = n.core.AckedRound()
-	after.freshAt = n.staleness.update(after, after.ackedRound, time.Now())
+	after.freshAt = n.staleness.update(after, after.ackedRound, n.clock.Now())
 	n.lastState.Store(after)
 
 	if !after.leads(before.Term) {

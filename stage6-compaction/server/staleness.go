@@ -26,8 +26,8 @@ type envelope struct {
 }
 
 // staleness tracks a bound on how stale the store is: every write acknowledged before freshAt is in the store. Once
-// that is true it stays true, so freshAt only moves forward. freshAt is measured on this node's monotonic clock. The
-// nodes' clocks don't have to be synchronized, but they must run at the same rate.
+// that is true it stays true, so freshAt only moves forward. freshAt is measured on this node's own clock. The nodes'
+// clocks don't have to be synchronized, but they must run at the same rate.
 type staleness struct {
 	freshAt    time.Time // zero if unknown
 	started    time.Time

@@ -56,3 +56,11 @@ func (r *Raft) Entries(after Index) []Entry {
 	after = max(after, r.log.base())
 	return slices.Clone(r.log.slice(after+1, r.log.lastIndex(), math.MaxInt))
 }
+
+// Entry returns the entry at index, or false if the log doesn't have it or has compacted it.
+func (r *Raft) Entry(index Index) (Entry, bool) {
+	if index <= r.log.base() || index > r.log.lastIndex() {
+		return Entry{}, false
+	}
+	return r.log.entries[r.log.offset(index)], true
+}

@@ -123,12 +123,17 @@ func diskWith(t *testing.T, name string) *memdisk.Disk {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
 	require.NoError(t, err)
+	return diskWithLog(t, text)
+}
 
+func diskWithLog(t testing.TB, text []byte) *memdisk.Disk {
+	t.Helper()
 	disk := memdisk.New(1)
 	require.NoError(t, disk.Mkdir("data"))
 	file, err := disk.Create("data/raft.log")
 	require.NoError(t, err)
 	_, err = file.WriteAt(text, 0)
 	require.NoError(t, err)
+	disk.Restart(memdisk.All)
 	return disk
 }

@@ -23,11 +23,13 @@ type envelope struct {
 	Echo  uint64 `json:"echo,omitzero"`
 	// Age is the sender's staleness in microseconds, at least 1; 0 if it's unknown.
 	Age uint64 `json:"age,omitzero"`
+	// Digest lets a follower check that its log really matches the leader's; nil if it's unknown.
+	Digest *digest `json:"digest,omitzero"`
 }
 
 // staleness tracks a bound on how stale the store is: every write acknowledged before freshAt is in the store. Once
-// that is true it stays true, so freshAt only moves forward. freshAt is measured on this node's monotonic clock. The
-// nodes' clocks don't have to be synchronized, but they must run at the same rate.
+// that is true it stays true, so freshAt only moves forward. freshAt is measured on this node's own clock. The nodes'
+// clocks don't have to be synchronized, but they must run at the same rate.
 type staleness struct {
 	freshAt    time.Time // zero if unknown
 	started    time.Time

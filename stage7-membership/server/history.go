@@ -1,0 +1,111 @@
+package server
+
+import (
+	"fmt"
+	"hash/crc32"
+
+	"raftworkbook/common/node/members"
+	"raftworkbook/stage7-membership/raft"
+)
+
+// Raft takes two entries with the same index and term for the same entry (Log Matching, §5.3). That fails if the nodes'
+// disks are restored from different moments, because a term can then be led twice, with different writes. The core
+// can't notice, so the server compares the entries' contents before it passes on a leader's message.
+
+// A digest is a checksum of the leader's entries from First to the PrevLogIndex of the message that carries it.
+type digest struct {
+	First raft.Index `json:"first"`
+	Sum   uint32     `json:"sum"`
+}
+
+// maxDigested limits the number of entries in a digest.
+const maxDigested = 16
+
+// digestFor returns the digest for an outgoing message, or nil if it has none. A no-op looks the same in every history,
+// so the digest reaches back to the last write.
+func (n *Node) digestFor(m raft.Message) *digest {
+	if m.AppendEntries == nil {
+		return nil
+	}
+	last := m.AppendEntries.PrevLogIndex
+	if prev, _ := n.core.Entry(last); prev.Term != m.AppendEntries.PrevLogTerm {
+		return nil // the entry is no longer in the log
+	}
+
+	first := last
+	for last-first+1 < maxDigested {
+		e, _ := n.core.Entry(first)
+		_, hasEarlier := n.core.Entry(first - 1)
+		if len(e.Command) > 0 || !hasEarlier {
+			break
+		}
+		first--
+	}
+
+	sum, known := n.sumEntries(first, last)
+	if !known {
+		return nil
+	}
+	return &digest{First: first, Sum: sum}
+}
+
+// checkHistory returns an error if m proves that the leader has another entry than this node under one index and term.
+// Neither node can know which history is the right one, so this node must stop before it acknowledges or applies
+// anything more.
+func (n *Node) checkHistory(m envelope) error {
+	if m.AppendEntries == nil || m.Term < n.core.Status().Term {
+		return nil // the core rejects a deposed leader's message anyway
+	}
+	index, differs := n.firstDifference(m.AppendEntries, m.Digest)
+	if !differs {
+		return nil
+	}
+
+	leader := members.Name(m.From)
+	n.reportViolation("%s and the leader, %s, have different entries with the same index and term, at or before index %d",
+		n.ID, leader, index)
+	return fmt.Errorf("stopped, because its log and %s's hold different histories", leader)
+}
+
+// firstDifference looks for an entry in a that the core would take for one of its own, although their contents differ.
+// Entries that either node has compacted can't be compared.
+func (n *Node) firstDifference(a *raft.AppendEntries, d *digest) (index raft.Index, differs bool) {
+	if prev, ok := n.core.Entry(a.PrevLogIndex); ok && prev.Term == a.PrevLogTerm && d != nil {
+		if sum, known := n.sumEntries(d.First, prev.Index); known && sum != d.Sum {
+			return prev.Index, true
+		}
+	}
+
+	for _, e := range a.Entries {
+		own, ok := n.core.Entry(e.Index)
+		if ok && own.Term == e.Term && addToSum(0, own) != addToSum(0, e) {
+			return e.Index, true
+		}
+	}
+	return 0, false
+}
+
+// sumEntries returns the checksum of the entries from first to last, or false if the log doesn't have them all.
+func (n *Node) sumEntries(first, last raft.Index) (sum uint32, known bool) {
+	for index := first; index <= last; index++ {
+		e, ok := n.core.Entry(index)
+		if !ok {
+			return 0, false
+		}
+		sum = addToSum(sum, e)
+	}
+	return sum, true
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// addToSum adds an entry's contents to a checksum. Nodes of different versions compare the results, so the calculation
+// is part of the protocol.
+func addToSum(sum uint32, e raft.Entry) uint32 {
+	if e.Config != nil {
+		for _, m := range e.Config.Members() {
+			sum = crc32.Update(sum, castagnoli, []byte(m.ID+m.Peer+m.Client))
+		}
+	}
+	return crc32.Update(sum, castagnoli, e.Command)
+}
