@@ -16,6 +16,7 @@ require (
 	golang.org/x/sync v0.25.0
 	golang.org/x/sys v0.51.0
 	golang.org/x/term v0.45.0
+	golang.org/x/text v0.43.0
 	golang.org/x/tools v0.54.0
 	k8s.io/utils v0.0.0-20261203222508-229abab9d2c4
 )

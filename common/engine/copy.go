@@ -17,6 +17,7 @@ import (
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/quote"
 	"raftworkbook/stage7-membership/api"
 	"raftworkbook/stage7-membership/client"
 )
@@ -183,8 +184,9 @@ func (c copier) checkTarget(ctx context.Context) error {
 	_, err := c.pass(ctx, "checking -to", c.to, func(ctx context.Context, key string) error {
 		source, err := c.from.do(ctx, api.Request{Op: api.Get, Key: key})
 		if err == nil && !*source.Found {
-			return fmt.Errorf("nothing was copied, because the destination contains the key %.80q, "+
-				"which the source lacks; check that -from and -to aren't swapped, and copy to an empty cluster", key)
+			return fmt.Errorf("nothing was copied, because the destination contains the key %s, "+
+				"which the source lacks; check that -from and -to aren't swapped, and copy to an empty cluster",
+				quote.Short(key, 80))
 		}
 		return err
 	})

@@ -12,8 +12,6 @@ import (
 	"strings"
 	"time"
 
-	etcdtls "go.etcd.io/etcd/client/pkg/v3/transport"
-
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
@@ -32,7 +30,7 @@ type config struct {
 	engine           string   // a key in the engines map
 
 	credentials *auth.Credentials // for clients; nil without TLS
-	etcdTLS     etcdtls.TLSInfo
+	etcdTLS     etcdFiles
 
 	peers net.Listener  // accepts connections from other nodes
 	dial  auth.DialFunc // connects to another node
@@ -98,10 +96,10 @@ func parseFlags(p *cli.Process) (config, error) {
 	flags.BoolVar(&p.ExitOnStdinClose, "exit-on-stdin-close", false, "exit when standard input is closed")
 	flags.StringVar(&c.engine, "engine", "etcd-raft", "`name` of the engine: "+names)
 	etcd := flags.String("etcd", "", "`addresses` of an etcd cluster, for -engine etcd: HOST:PORT,HOST:PORT,...")
-	flags.StringVar(&c.etcdTLS.TrustedCAFile, "etcd-ca", "",
+	flags.StringVar(&c.etcdTLS.ca, "etcd-ca", "",
 		"`file` containing etcd's CA certificate; enables TLS to etcd")
-	flags.StringVar(&c.etcdTLS.CertFile, "etcd-cert", "", "`file` containing this node's client certificate for etcd")
-	flags.StringVar(&c.etcdTLS.KeyFile, "etcd-key", "", "`file` containing the key for -etcd-cert")
+	flags.StringVar(&c.etcdTLS.cert, "etcd-cert", "", "`file` containing this node's client certificate for etcd")
+	flags.StringVar(&c.etcdTLS.key, "etcd-key", "", "`file` containing the key for -etcd-cert")
 	c.credentials = auth.Flags(flags)
 	if err := p.Parse(); err != nil {
 		return c, err
@@ -128,8 +126,8 @@ func (c *config) completeEtcd(flags *flag.FlagSet, addrs string) (err error) {
 	if unused := given(flags, raftFlags); unused != "" {
 		return fmt.Errorf("-engine etcd keeps no data and has no peers; leave out %s", unused)
 	}
-	hasCertificate := c.etcdTLS.CertFile != "" || c.etcdTLS.KeyFile != ""
-	if hasCertificate && c.etcdTLS.TrustedCAFile == "" {
+	hasCertificate := c.etcdTLS.cert != "" || c.etcdTLS.key != ""
+	if hasCertificate && c.etcdTLS.ca == "" {
 		return errors.New("-etcd-cert and -etcd-key need -etcd-ca, which turns on TLS")
 	}
 

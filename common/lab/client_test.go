@@ -426,7 +426,7 @@ func TestProgram_AnswersWithItsOutputOrError(t *testing.T) {
 	run(t, l, "run say absent => absent", `run say "a b" => a b`, `run nothing => ""`,
 		"run fail timeout: too late => error timeout: too late", "run fall => error exit status 5",
 		`run fail "\x1b[2J" => error \x1b[2J`, `run say "\x1b[2J" => \x1b[2J`)
-	require.Equal(t, strings.Repeat("x", maxOutput), answer(t, l, "run flood"))
+	require.Equal(t, strings.Repeat("x", maxOutput)+"... (the rest is too long to show)", answer(t, l, "run flood"))
 	l.opt.Program = "/nonexistent"
 	_, err := l.Run(t.Context(), "run say a")
 	require.ErrorIs(t, err, os.ErrNotExist)

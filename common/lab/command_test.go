@@ -46,6 +46,8 @@ func TestPipe_PrintsAnswersAndEachErrorOnce(t *testing.T) {
 	}{
 		{"put x 1\n# a comment\n\nget x\n", "ok\n1\n", "", 0},
 		{"\ufeffput x 1\r\nget x => 1\r\n", "ok\n1\n", "", 0},
+		{"# a comment\rput x 1\rget x\r", "ok\n1\n", "", 0},
+		{"\xff\xfeg\x00e\x00t\x00 \x00x\x00\r\x00\n\x00", "absent\n", "", 0},
 		{"put x 1\nget x", "ok\n1\n", "", 0},
 		{"put x 1\nreset\nget x\n", "ok\nstarted n1 afresh\nabsent\n", "", 0},
 		{"", "", "", 0},

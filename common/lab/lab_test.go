@@ -467,6 +467,23 @@ func TestWipe_DeletesDataOfDeadNode(t *testing.T) {
 	})
 }
 
+func TestWipe_DeletesOnlyNodesFilesInUsersDirectory(t *testing.T) {
+	l := &Lab{opt: Options{Machine: machine.OS{}, Dir: t.TempDir()}}
+	n := &node{Node: Node{ID: "n1", Dir: filepath.Join(l.opt.Dir, "n1")}}
+	require.NoError(t, os.Mkdir(n.Dir, 0o700))
+	for _, name := range []string{".notes", "backup.log", "raft.log", "raft.log.violation-3", "snapshot.taken"} {
+		require.NoError(t, os.WriteFile(filepath.Join(n.Dir, name), nil, 0o600))
+	}
+
+	require.ErrorContains(t, l.wipe(n), "backup.log")
+	require.FileExists(t, filepath.Join(n.Dir, "raft.log"))
+
+	require.NoError(t, os.Remove(filepath.Join(n.Dir, "backup.log")))
+	require.NoError(t, l.wipe(n))
+	require.False(t, l.opt.Machine.HasData(n.Dir))
+	require.FileExists(t, filepath.Join(n.Dir, ".notes"))
+}
+
 func TestRestart_ChangesClusterFlag(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{Stage: 2, Nodes: 3})

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/quote"
 )
 
 const (
@@ -70,7 +70,7 @@ func (o *output) print(lines ...string) {
 		return
 	}
 
-	message := wording.Printable(strings.Join(lines, "\n"))
+	message := quote.Printable(strings.Join(lines, "\n"))
 	if o.missed {
 		message = "(some lines were dropped here because the output couldn't keep up)\n" + message
 		o.missed = false

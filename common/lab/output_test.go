@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"raftworkbook/common/lab/wording"
 )
 
 // A haltingWriter blocks every write until its channel is closed.
@@ -82,10 +80,6 @@ func TestOutput_HidesTimesAndRoutineMessages(t *testing.T) {
 
 	require.Equal(t, []string{"n1: the disk is full"}, shown)
 	require.Equal(t, "n1: the disk is full", p.lastLine)
-}
-
-func TestPrintable_EscapesControlCharacters(t *testing.T) {
-	require.Equal(t, "a\tb\nc\\x1b[2J\\u202e é", wording.Printable("a\tb\nc\x1b[2J\u202e é"))
 }
 
 func TestOutput_BoundsItsMemory(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/lab/machine"
+	"raftworkbook/common/node/quote"
 )
 
 // writeScript writes a shell script to run as the nodes. In it, the command "node" runs a fake node.
@@ -19,7 +20,7 @@ func writeScript(t *testing.T, body string) (file string) {
 	t.Helper()
 	self, err := os.Executable()
 	require.NoError(t, err)
-	text := fmt.Sprintf("#!/bin/sh\nnode() { %s \"$@\"; }\n%s\n", shellQuote(self), body)
+	text := fmt.Sprintf("#!/bin/sh\nnode() { %s \"$@\"; }\n%s\n", quote.Shell(self), body)
 
 	// If a child process inherited the file while it is open for writing, running the script would fail.
 	syscall.ForkLock.RLock()

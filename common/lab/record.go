@@ -14,6 +14,7 @@ import (
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/wire"
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/quote"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/web/player"
 	"raftworkbook/common/web/recording"
@@ -193,7 +194,7 @@ func (l *Lab) SaveRecording() string { return player.Save(l.completeRecording())
 // recordComment records a comment or a blank line. A comment that starts with ## is the scene's title.
 func (l *Lab) recordComment(line string) {
 	if title, isTitle := strings.CutPrefix(line, "## "); isTitle {
-		l.recordScene(wording.Printable(title))
+		l.recordScene(quote.Printable(title))
 	} else if l.recorder != nil {
 		l.recorder.addComment(strings.TrimPrefix(line, "#"))
 	}
@@ -211,7 +212,7 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 		return func(string, error) {}
 	}
 
-	line = wording.Printable(line)
+	line = quote.Printable(line)
 	l.recorder.endCaption()
 	l.recorder.Add(recording.Event{Command: &recording.Command{Line: line}})
 	began := time.Now()
@@ -226,7 +227,7 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 		if err != nil && !errors.As(err, new(resetRequest)) {
 			answer = err.Error()
 		}
-		done := recording.Command{Line: line, Done: true, Answer: wording.Printable(answer)}
+		done := recording.Command{Line: line, Done: true, Answer: quote.Printable(answer)}
 		l.recorder.Add(recording.Event{Command: &done})
 	}
 }

@@ -33,6 +33,14 @@ func TestScene_MayComeFromWindows(t *testing.T) {
 	require.Equal(t, "A comment.\n\n> sleep 1ms\nok ✓\n", out.String())
 }
 
+func TestScene_EchoesNoControlCharacters(t *testing.T) {
+	const scene = "# a \x1b[2J comment\nsleep \x1b[31m\n"
+	var out strings.Builder
+	require.Error(t, new(Lab).Scene(t.Context(), strings.NewReader(scene), &out))
+	require.Contains(t, out.String(), `a \x1b[2J comment`)
+	require.NotContains(t, out.String(), "\x1b")
+}
+
 func TestWait_RepeatsUntilOutcome(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := startLab(t, Options{})

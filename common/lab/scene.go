@@ -12,16 +12,13 @@ import (
 	"raftworkbook/common/lab/grammar"
 	"raftworkbook/common/lab/prompt"
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/quote"
+	"raftworkbook/common/node/textfile"
 )
 
-const (
-	// maxLine is the maximum length of a line in a scene or a pipe, in bytes. It leaves room for the largest value,
-	// even with escapes.
-	maxLine = 1 << 20
-
-	// byteOrderMark is stripped from the input, because some editors put it at the start of a file.
-	byteOrderMark = "\ufeff"
-)
+// maxLine is the maximum length of a line in a scene or a pipe, in bytes. It leaves room for the largest value, even
+// with escapes.
+const maxLine = 1 << 20
 
 // A numberedLine is a line of a scene or a pipe.
 type numberedLine struct {
@@ -59,7 +56,7 @@ func eachLine(r io.Reader, do func(numberedLine) error) error {
 
 	number := 1
 	for ; lines.Scan(); number++ {
-		text := strings.TrimSpace(strings.TrimPrefix(lines.Text(), byteOrderMark))
+		text := strings.TrimSpace(lines.Text())
 		line, err := grammar.Parse(text)
 		if err := do(numberedLine{Line: line, number: number, text: text, err: err}); err != nil {
 			return err
@@ -79,6 +76,7 @@ func (l *Lab) Scene(ctx context.Context, scene io.Reader, out io.Writer) error {
 }
 
 func (l *Lab) playScene(ctx context.Context, scene io.Reader, out io.Writer, style prompt.Style) error {
+	scene = textfile.NewReader(scene)
 	err := play(ctx, scene, func(line numberedLine) error { return l.playLine(ctx, line, out, style) })
 	if err != nil {
 		return err
@@ -87,7 +85,7 @@ func (l *Lab) playScene(ctx context.Context, scene io.Reader, out io.Writer, sty
 }
 
 func (l *Lab) playLine(ctx context.Context, line numberedLine, out io.Writer, style prompt.Style) error {
-	if _, err := fmt.Fprintln(out, line.echo(l.opt.Stage)); err != nil {
+	if _, err := fmt.Fprintln(out, quote.Printable(line.echo(l.opt.Stage))); err != nil {
 		return err
 	}
 
@@ -122,7 +120,7 @@ func (line numberedLine) echo(stage int) string {
 	case isComment:
 		return strings.TrimPrefix(strings.TrimPrefix(comment, "#"), " ")
 	case len(line.Words) == 0:
-		return "> " + wording.Printable(line.text)
+		return "> " + line.text
 	default:
 		return "> " + line.AsTyped(stage)
 	}
@@ -142,6 +140,10 @@ var errReported = errors.New("at least one command failed")
 // pipe runs every line of in, continuing after failures. It prints answers, including the cluster's error responses, to
 // out, and all other failures to errs. If the lines are typed at a terminal, it refuses any that may have been cut.
 func (c *console) pipe(ctx context.Context, in io.Reader, typed bool, out, errs io.Writer) error {
+	if !typed {
+		in = textfile.NewReader(in)
+	}
+
 	anyFailed := false
 	err := play(ctx, in, func(line numberedLine) error {
 		answer, err := "", prompt.ErrTooLong
@@ -186,7 +188,7 @@ var nodeName = regexp.MustCompile(`[ @,<>]n(\d+)\b`)
 
 // Look previews a scene for the given stage without running it. It fails if a line can't be parsed.
 func Look(scene io.Reader, stage int) (p Preview, err error) {
-	err = eachLine(scene, func(line numberedLine) error {
+	err = eachLine(textfile.NewReader(scene), func(line numberedLine) error {
 		if line.err != nil || len(line.Words) == 0 {
 			return line.err
 		}

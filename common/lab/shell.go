@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 
 	"raftworkbook/common/lab/prompt"
 	"raftworkbook/common/lab/wording"
+	"raftworkbook/common/node/quote"
 )
 
 // shell connects a prompt to the console.
@@ -84,19 +84,9 @@ func (l *Lab) exampleRequest() string {
 	}
 
 	self, _ := os.Executable() // if we need this path, the same call already succeeded when the nodes started
-	command := shellQuote(cmp.Or(l.opt.Program, self)) + " get"
+	command := quote.Shell(cmp.Or(l.opt.Program, self)) + " get"
 	for _, arg := range l.identity.Args() {
-		command += " " + shellQuote(arg)
+		command += " " + quote.Shell(arg)
 	}
 	return command + " -servers " + addr + " x"
-}
-
-var plainWord = regexp.MustCompile(`^[\w./-]+$`)
-
-// shellQuote quotes s, if necessary, so that sh reads it as one word.
-func shellQuote(s string) string {
-	if plainWord.MatchString(s) {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }

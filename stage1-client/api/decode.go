@@ -9,6 +9,8 @@ import (
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
+
+	"raftworkbook/common/node/quote"
 )
 
 // DecodeRequest decodes and validates one request line. Unlike encoding/json, it rejects unknown and duplicate fields,
@@ -81,7 +83,7 @@ func explain(err error) string {
 		field := e.JSONPointer.LastToken()
 		switch {
 		case e.Err == json.ErrUnknownName:
-			return fmt.Sprintf("unknown field %.40q; the fields are %s", field, fieldNames(e.GoType))
+			return fmt.Sprintf("unknown field %s; the fields are %s", quote.Short(field, 40), fieldNames(e.GoType))
 		case e.JSONPointer == "/id":
 			return invalidID
 		case e.GoType.Kind() == reflect.Uint64:

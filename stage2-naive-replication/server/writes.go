@@ -62,7 +62,7 @@ func encodeCommand(r api.Request) json.RawMessage {
 func (n *Node) apply(e naive.Entry) {
 	r, isWrite := api.DecodeCommand(e.Command)
 	if !isWrite {
-		n.Logf("ignored a command that isn't a write: %.100q", e.Command)
+		n.Logf("ignored a command that isn't a write")
 		return
 	}
 	resp := n.store.Do(r)

@@ -28,6 +28,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/rule"
+	"raftworkbook/common/node/textfile"
 )
 
 const (
@@ -144,7 +145,7 @@ func forEachFile(t *testing.T, dir string, test func(t *testing.T, file, text st
 	for _, name := range names {
 		t.Run(name, func(t *testing.T) {
 			file := filepath.Join(dir, name+extension)
-			text, err := os.ReadFile(file)
+			text, err := textfile.Read(file)
 			require.NoError(t, err)
 			test(t, file, normalize(string(text)))
 		})
@@ -172,11 +173,8 @@ func scriptNames(dir string) ([]string, error) {
 	return names, nil
 }
 
-// normalize undoes the changes that editors and Git may make to a file: a byte order mark, CRLF line endings, and
-// missing or extra trailing newlines.
+// normalize undoes an editor's changes to the end of a file: missing or extra newlines.
 func normalize(text string) string {
-	text = strings.TrimPrefix(text, "\uFEFF")
-	text = strings.ReplaceAll(text, "\r\n", "\n")
 	return strings.TrimRight(text, "\n") + "\n"
 }
 

@@ -12,18 +12,19 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"raftworkbook/common/node/textfile"
 )
 
-// ReadFile reads a file. In a text file, it turns CR LF into LF and drops a byte order mark.
+// ReadFile reads a file. It decodes a text file with package textfile, and returns any other file unchanged.
 func ReadFile(name string) ([]byte, error) {
 	content, err := os.ReadFile(name)
-	if err != nil || isBinary(content) {
-		return content, err
+	if err != nil {
+		return nil, err
 	}
 
-	content = bytes.TrimPrefix(content, []byte("\uFEFF"))
-	if bytes.Contains(content, crlf) {
-		content = bytes.ReplaceAll(content, crlf, lf)
+	if text := textfile.Decode(content); !isBinary(text) {
+		return text, nil
 	}
 	return content, nil
 }

@@ -6,7 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"raftworkbook/common/node/quote"
 )
 
 // Running is the state of a process that is neither paused nor dead.
@@ -17,7 +18,7 @@ func Lines(lines []string) string {
 	if len(lines) == 0 {
 		return "nothing"
 	}
-	return Printable(strings.Join(lines, "\n"))
+	return quote.Printable(strings.Join(lines, "\n"))
 }
 
 // Number parses text as an integer, returning 0 if it isn't one.
@@ -26,22 +27,8 @@ func Number(text string) int {
 	return n
 }
 
-// Printable escapes characters that could control the terminal or hide text. Tabs and newlines are left alone.
-func Printable(s string) string {
-	var b strings.Builder
-	for _, r := range s {
-		isLayout := r == '\n' || r == '\t'
-		if isLayout || unicode.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
-
 // OneLine collapses untrusted text into a single printable line.
-func OneLine(s string) string { return strings.Join(strings.Fields(Printable(s)), " ") }
+func OneLine(s string) string { return strings.Join(strings.Fields(quote.Printable(s)), " ") }
 
 // listMarker matches the start of a list item, such as "- " or "1. ".
 var listMarker = regexp.MustCompile(`^(-|\d\.) `)

@@ -395,6 +395,28 @@ func TestLoad_NamesBadFileAndSaysWhatItNeeds(t *testing.T) {
 	}
 }
 
+func TestLoad_AcceptsFilesSavedOnWindows(t *testing.T) {
+	c, err := newAuthority(t).Issue("alice", false)
+	require.NoError(t, err)
+	for _, file := range []string{c.cert, c.key, c.ca} {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(file, append([]byte("\ufeff"), text...), 0o600))
+	}
+
+	_, err = (&Credentials{cert: c.cert, key: c.key, ca: c.ca}).Load()
+	require.NoError(t, err)
+}
+
+func TestLoad_DoesNotRepeatKeyGivenAsName(t *testing.T) {
+	good, err := newAuthority(t).Issue("alice", false)
+	require.NoError(t, err)
+
+	_, err = (&Credentials{cert: good.cert, key: "MIIEvQIBADANBg", ca: good.ca}).Load()
+	require.ErrorContains(t, err, "can't read the file with the key")
+	require.NotContains(t, err.Error(), "MIIE")
+}
+
 func TestConnect_NamesAuthorityThatItTrusts(t *testing.T) {
 	inBubble(t, false, func(t *testing.T, s *testServer) {
 		stranger, err := newAuthority(t).Issue("alice", false)

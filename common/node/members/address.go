@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"raftworkbook/common/node/quote"
 )
 
 // ParseAddresses parses a list of addresses to dial, such as 10.0.0.1:7001,db2:7001. Unlike member addresses, these are
@@ -31,7 +33,8 @@ func CheckAddress(addr string) error {
 		return err
 	}
 	if host == "" || net.ParseIP(host).IsUnspecified() {
-		return fmt.Errorf("%.80q has a wildcard host; specify an address at which the node can be reached", addr)
+		return fmt.Errorf("%s has a wildcard host; specify an address at which the node can be reached",
+			quote.Short(addr, 80))
 	}
 	return nil
 }
@@ -40,17 +43,17 @@ func CheckAddress(addr string) error {
 func hostOf(addr string) (string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
-		return "", fmt.Errorf("%.80q isn't a valid address; use HOST:PORT", addr)
+		return "", fmt.Errorf("%s isn't a valid address; use HOST:PORT", quote.Short(addr, 80))
 	}
 	if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 {
-		return "", fmt.Errorf("%.80q has an invalid port; use one from 1 to 65535", addr)
+		return "", fmt.Errorf("%s has an invalid port; use one from 1 to 65535", quote.Short(addr, 80))
 	}
 	return host, CheckName(addr)
 }
 
 func checkNoSpaces(list string) error {
 	if strings.ContainsFunc(list, unicode.IsSpace) {
-		return fmt.Errorf("%.80q contains a space; separate the items with commas only", list)
+		return fmt.Errorf("%s contains a space; separate the items with commas only", quote.Short(list, 80))
 	}
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode"
+
+	"raftworkbook/common/node/quote"
 )
 
 // A Member is a node of a cluster.
@@ -69,8 +71,8 @@ func parseMember(text string) (Member, error) {
 	id, addrs, _ := strings.Cut(text, "=")
 	peer, client, ok := strings.Cut(addrs, "/")
 	if !ok || id == "" {
-		return Member{}, fmt.Errorf("%.80q isn't a valid member; use n1 to n98 for this machine, "+
-			"or NAME=HOST:PORT/HOST:PORT with the peer address first", text)
+		return Member{}, fmt.Errorf("%s isn't a valid member; use n1 to n98 for this machine, "+
+			"or NAME=HOST:PORT/HOST:PORT with the peer address first", quote.Short(text, 80))
 	}
 	return Member{ID: id, Peer: peer, Client: client}, nil
 }
@@ -137,8 +139,8 @@ const (
 func CheckName(name string) error {
 	fits := 1 <= len(name) && len(name) <= MaxName
 	if !fits || strings.ContainsFunc(name, notAllowed) {
-		return fmt.Errorf("%.40q: a name or address must be 1 to %d bytes of letters, digits or any of %s",
-			name, MaxName, punctuation)
+		return fmt.Errorf("%s: a name or address must be 1 to %d bytes of letters, digits or any of %s",
+			quote.Short(name, 40), MaxName, punctuation)
 	}
 	return nil
 }

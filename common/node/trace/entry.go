@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"raftworkbook/common/node/quote"
 )
 
 // MaxShown is the maximum number of characters displayed for a key or value.
@@ -24,29 +26,28 @@ type Request struct {
 func (r Request) String() string {
 	words := []string{r.Op}
 	if name := cmp.Or(r.Key, r.To); name != "" {
-		words = append(words, quote(name))
+		words = append(words, word(name))
 	}
 	for _, id := range r.Remove {
-		words = append(words, quote("-"+Names(id)))
+		words = append(words, word("-"+Names(id)))
 	}
 	for _, id := range r.Add {
-		words = append(words, quote("+"+Names(id)))
+		words = append(words, word("+"+Names(id)))
 	}
 	if r.Expect != nil {
-		words = append(words, quote(*r.Expect))
+		words = append(words, word(*r.Expect))
 	} else if r.Op == "cas" {
 		words = append(words, "absent")
 	}
 	if r.Value != nil {
-		words = append(words, quote(*r.Value))
+		words = append(words, word(*r.Value))
 	}
 	return strings.Join(words, " ")
 }
 
-// quote returns s unchanged if it is a short, plain word. Otherwise it truncates s to MaxShown characters and quotes
-// it.
-func quote(s string) string {
-	quoted := fmt.Sprintf("%.*q", MaxShown, s)
+// word returns s unchanged if it is a short, plain word. Otherwise it quotes s, and cuts it at MaxShown characters.
+func word(s string) string {
+	quoted := quote.Short(s, MaxShown)
 	oneWord := s != "" && !strings.Contains(s, " ")
 	plain := quoted == `"`+s+`"` // nothing was cut or escaped
 	if oneWord && plain {
@@ -76,7 +77,7 @@ func (e Entry) text() string {
 	case len(e.Command) == 0:
 		return "no-op"
 	default:
-		return fmt.Sprintf("%.*q", MaxShown, e.Command)
+		return quote.Short(string(e.Command), MaxShown)
 	}
 }
 

@@ -191,8 +191,8 @@ func TestClean_ShortensOnlyBeyondLimits(t *testing.T) {
 	require.Equal(t, "... y", tail(longest[1:]+" y"))
 
 	shown := strings.Repeat("x", MaxShown)
-	require.Equal(t, shown, quote(shown))
-	require.Equal(t, `"`+shown+`"`, quote(shown+"x"))
+	require.Equal(t, shown, word(shown))
+	require.Equal(t, `"`+shown+`"...`, word(shown+"x"))
 }
 
 func TestNewStore_KeepsMaxKeys(t *testing.T) {

@@ -112,7 +112,7 @@ func (w wireMessage) message() Message {
 	case w.Swapped != nil && !*w.Swapped:
 		return Message{Kind: ClientResponse, Fields: Fields{OK: true, NotSwapped: true}, Text: "not swapped"}
 	case w.Value != nil:
-		found := quote(*w.Value)
+		found := word(*w.Value)
 		return Message{Kind: ClientResponse, Fields: Fields{OK: true, Value: found}, Text: found}
 	case w.Found != nil && !*w.Found:
 		return response(true, "absent")
@@ -121,7 +121,7 @@ func (w wireMessage) message() Message {
 	case w.Length != nil:
 		return response(true, strconv.Itoa(*w.Length))
 	case len(w.Keys) > 0:
-		return response(true, strings.Trim(quote(strings.Join(w.Keys, " ")), `"`))
+		return response(true, strings.Trim(word(strings.Join(w.Keys, " ")), `"`))
 	default:
 		return response(true, "ok")
 	}
@@ -167,7 +167,7 @@ func (b *wireBody) snapshot(kind string) Message {
 func (r Request) message() Message {
 	fields := Fields{Op: name(r.Op), Key: abridge(r.Key), Session: r.Session, Seq: r.Seq}
 	if r.Value != nil {
-		fields.Value = quote(*r.Value)
+		fields.Value = word(*r.Value)
 	}
 	return Message{Kind: ClientRequest, Fields: fields, Text: line(r.String())}
 }

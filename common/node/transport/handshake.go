@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/quote"
 )
 
 // handshakeTimeout applies separately to dialing and to the handshake.
@@ -144,8 +145,8 @@ func (t *Transport) checkProtocol(h Handshake) *Rejection {
 	case h.Protocol == 0:
 		return rejectf("this is %s's peer address; clients must use its client address", members.Name(t.config.ID))
 	case h.Protocol != t.config.Protocol:
-		return rejectf("%.40q uses protocol version %d, but its peer uses %d; run the same program on all nodes",
-			members.Name(h.From), h.Protocol, t.config.Protocol)
+		return rejectf("%s uses protocol version %d, but its peer uses %d; run the same program on all nodes",
+			quote.Short(members.Name(h.From), 40), h.Protocol, t.config.Protocol)
 	}
 	return nil
 }
@@ -157,12 +158,14 @@ func (t *Transport) admitPeer(h Handshake) *Rejection {
 
 	switch {
 	case h.Cluster != t.cluster:
-		return rejectf("%.40q and its peer belong to different clusters; check the flags on both nodes", h.From)
+		return rejectf("%s and its peer belong to different clusters; check the flags on both nodes",
+			quote.Short(h.From, 40))
 	case h.To != t.config.ID:
-		return rejectf("this address belongs to %s, not to %.40q; correct the peer address", t.config.ID, h.To)
+		return rejectf("this address belongs to %s, not to %s; correct the peer address",
+			t.config.ID, quote.Short(h.To, 40))
 	case !t.isPeer(h.From):
-		return rejectf("%.40q isn't in its peer's member list; start all nodes with the same members",
-			h.From)
+		return rejectf("%s isn't in its peer's member list; start all nodes with the same members",
+			quote.Short(h.From, 40))
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/quote"
 )
 
 // TLSOnly is the reply to clients and nodes that connect without TLS to a node that requires it.
@@ -17,8 +18,8 @@ func checkCertificate(l *link, id string) *Rejection {
 		return nil // the nodes run without TLS
 	}
 	if certified != members.Name(id) {
-		return rejectf("%.40q presented a certificate for %.40q; give each node its own certificate",
-			members.Name(id), certified)
+		return rejectf("%s presented a certificate for %s; give each node its own certificate",
+			quote.Short(members.Name(id), 40), quote.Short(certified, 40))
 	}
 	return nil
 }
