@@ -55,6 +55,26 @@ func TestAdmin_CommandsSayWhatTheyDid(t *testing.T) {
 	})
 }
 
+func TestCommands_RefuseServersOfTwoClusters(t *testing.T) {
+	rule.Is(t, "a command without a cluster ID changes nothing if its servers belong to different clusters")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, addr := startLab(t)
+		stray := l.Nodes()[2]
+		do(t, l, "put x 1 => ok", "kill n3 => ok", "run recover -data "+grammar.Quote(stray.Dir), "restart n3 => ok")
+
+		for _, command := range []string{"get x", "put x 2", "remove n2", "transfer n2"} {
+			args := append(strings.Fields(command), "-servers", addr+","+stray.Client)
+			stdout, stderr, code := output(labtest.Host(l), args...)
+
+			require.Empty(t, stdout, command)
+			require.Contains(t, stderr, "the servers belong to different clusters", command)
+			require.Equal(t, cli.Failed, code, command)
+		}
+		require.Equal(t, "1", do(t, l, "run get x -servers "+addr))
+	})
+}
+
 func TestStatus_WaitsForSlowLeadersList(t *testing.T) {
 	rule.Is(t, "with a generous timeout, status compares the nodes with the leader's members even on a slow cluster")
 

@@ -64,7 +64,8 @@ func (OS) Start(c Command) (_ Process, err error) {
 
 	// Make a binary built with -race exit at the first data race, so that the lab notices it.
 	own := []string{ChildEnv + "=1", "GORACE=halt_on_error=1 " + os.Getenv("GORACE")}
-	cmd.Env = slices.Concat(os.Environ(), own, c.Env)
+	defaults := []string{"GOTRACEBACK=single"} // after a panic, a reader needs only that goroutine's stack
+	cmd.Env = slices.Concat(defaults, os.Environ(), own, c.Env)
 
 	if c.HoldStdin {
 		if _, err := cmd.StdinPipe(); err != nil { // the pipe stays open until Wait

@@ -4,13 +4,18 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
 	"raftworkbook/common/node/host"
+	"raftworkbook/common/node/quote"
+	"raftworkbook/common/node/textfile"
 	"raftworkbook/common/node/typo"
 )
 
@@ -22,9 +27,12 @@ type Call struct {
 	Flags      *flag.FlagSet
 	Args       []string // positional arguments; set by Parse
 
-	words    []string
-	exitHelp string
-	log      host.Log // nil unless the command runs a node
+	words     []string // the words after the command that Parse has yet to take
+	taken     int      // the number of words that Parse has taken
+	positions []int    // the position of each of Args among the words, starting at 1
+	dashes    int      // the position of "--", or 0 if there is none
+	exitHelp  string
+	log       host.Log // nil unless the command runs a node
 }
 
 // Parse sets the flags and Args. Flags may come before, between and after the arguments, and everything after "--" is
@@ -34,11 +42,11 @@ func (c *Call) Parse() error {
 	for len(c.words) > 0 {
 		word := c.take()
 		switch {
-		case word == "--":
-			c.Args = append(c.Args, c.words...)
-			c.words = nil
-		case word == "-" || !strings.HasPrefix(word, "-"):
+		case c.dashes > 0 || word == "-" || !strings.HasPrefix(word, "-"):
 			c.Args = append(c.Args, word)
+			c.positions = append(c.positions, c.taken)
+		case word == "--":
+			c.dashes = c.taken
 		case IsHelp(word):
 			wantsHelp = true
 		default:
@@ -50,7 +58,7 @@ func (c *Call) Parse() error {
 
 	switch {
 	case len(c.Args) > 0 && c.Command.Arguments == "":
-		return Usagef("unexpected argument %q: %s takes only flags", c.Args[0], c.Command.Name)
+		return Usagef("unexpected %s: %s takes only flags", c.describe(c.Args[0], c.positions[0]), c.Command.Name)
 	case len(c.Args) > 0 && wantsHelp: // "put x -h" must not look like a success
 		return Usagef("-h takes no arguments; %s", dashHint)
 	case wantsHelp:
@@ -70,7 +78,31 @@ func IsHelp(word string) bool {
 func (c *Call) take() string {
 	word := c.words[0]
 	c.words = c.words[1:]
+	c.taken++
 	return word
+}
+
+// isBareDash reports whether Args[i] is "-" and doesn't follow "--".
+func (c *Call) isBareDash(i int) bool {
+	return c.Args[i] == "-" && (c.dashes == 0 || c.positions[i] < c.dashes)
+}
+
+// plainName matches a word that looks like the name of a command, a flag or a node, rather than a piece of a key file.
+var plainName = regexp.MustCompile(`^-{0,2}[\w.][\w.-]{0,23}$`)
+
+// takesValue reports whether any word of the command line may be a stored value. Errors end up in logs, so they must
+// not quote such a word.
+func (c *Call) takesValue() bool {
+	isValue := func(field string) bool { return field != "key" && field != "prefix" }
+	return slices.ContainsFunc(c.Operations[c.Command.Name].Args, isValue)
+}
+
+// describe names a word of the command line in an error: by its text if that's safe, and otherwise by its position.
+func (c *Call) describe(word string, position int) string {
+	if c.takesValue() || !plainName.MatchString(word) {
+		return fmt.Sprintf("argument %d", position)
+	}
+	return fmt.Sprintf("argument %q", word)
 }
 
 // setFlag sets the flag named by word, consuming the next word if the flag needs a value.
@@ -85,7 +117,9 @@ func (c *Call) setFlag(word string) error {
 		if c.Command.Arguments != "" {
 			hint += "; " + dashHint
 		}
-		return Usagef("%s has no flag %q; %s", c.Command.Name, word, typo.Hint("-"+name, names, hint))
+		flagPart, _, _ := strings.Cut(word, "=")
+		return Usagef("%s isn't a flag of %s; %s",
+			c.describe(flagPart, c.taken), c.Command.Name, typo.Hint("-"+name, names, hint))
 	case hasValue:
 	case isSwitch(f):
 		value = "true"
@@ -93,6 +127,13 @@ func (c *Call) setFlag(word string) error {
 		value = c.take()
 	default:
 		return needsValue(f)
+	}
+
+	if strings.Contains(value, "-----BEGIN") && kind(f) != "text" {
+		return Usagef("-%s was given the contents of a PEM file; write -%[1]s %s", name, strings.ToUpper(kind(f)))
+	}
+	if !isPath(f) && kind(f) != "text" {
+		value = setting(value)
 	}
 
 	// An empty value usually comes from an unset shell variable, so reject it rather than fall back to the default. A
@@ -103,18 +144,30 @@ func (c *Call) setFlag(word string) error {
 	if isPath(f) && strings.HasPrefix(value, "~") {
 		path, err := expandHome(value)
 		if err != nil {
-			return Usagef("-%s %q: %v; write the full path", name, value, err)
+			return c.badValue(name, value, fmt.Errorf("%w; write the full path", err))
 		}
 		value = path
 	}
 	if err := checkValue(f, value); err != nil {
-		return Usagef("-%s %q: %v", name, value, err)
+		return c.badValue(name, value, err)
 	}
 	if err := c.Flags.Set(name, value); err != nil {
-		return Usagef("-%s %q: %v", name, value, err)
+		return c.badValue(name, value, err)
 	}
 	return nil
 }
+
+// badValue returns the error for a flag's value, which may be a stored value that the flag has swallowed by mistake.
+func (c *Call) badValue(name, value string, err error) error {
+	if c.takesValue() {
+		return Usagef("-%s (argument %d): %v", name, c.taken, err)
+	}
+	return Usagef("-%s %q: %v", name, value, err)
+}
+
+// setting cleans up a flag's value or an environment variable, which may have been read from a file that was saved on
+// Windows.
+func setting(s string) string { return strings.TrimRight(string(textfile.Decode([]byte(s))), "\n") }
 
 // kind returns the placeholder for a flag's value in the help, such as "file".
 func kind(f *flag.Flag) string {
@@ -190,7 +243,7 @@ func (c *Call) printHelp() {
 // Notef writes a human-readable line to standard error. If the command runs a node, the line is part of the node's log,
 // so it begins with the time.
 func (c *Call) Notef(format string, args ...any) {
-	note := fmt.Sprintf(format, args...)
+	note := quote.Printable(fmt.Sprintf(format, args...))
 	if c.log != nil {
 		note = host.Stamp(note)
 	}
@@ -200,14 +253,24 @@ func (c *Call) Notef(format string, args ...any) {
 // Print writes each string to standard output on its own line. On a terminal, it quotes strings that contain control
 // characters, so that the terminal doesn't interpret them.
 func (c *Call) Print(texts ...string) error {
+	var out strings.Builder
 	onTerminal := c.onTerminal()
 	for _, text := range texts {
 		if onTerminal && strings.ContainsFunc(text, unicode.IsControl) {
 			text = strconv.Quote(text)
 		}
-		if _, err := fmt.Fprintln(c.Stdout, text); err != nil {
-			return printError{err}
-		}
+		out.WriteString(text + "\n")
+	}
+	return c.write(out.String())
+}
+
+// write writes exactly text to standard output.
+func (c *Call) write(text string) error {
+	if text == "" {
+		return nil
+	}
+	if _, err := io.WriteString(c.Stdout, text); err != nil {
+		return printError{err}
 	}
 	return nil
 }

@@ -19,13 +19,14 @@ func TestParse_UsesInputAsGiven(t *testing.T) {
 	for line, want := range map[string]string{
 		"put k v":                       `"op":"put","key":"k","value":"v"`,
 		"put k ":                        `"op":"put","key":"k","value":""`,
-		"put -json k --timeout=1s -":    `"op":"put","key":"k","value":"-"`,
+		"put -json k --timeout=1s -- -": `"op":"put","key":"k","value":"-"`,
+		"put - v":                       `"op":"put","key":"-","value":"v"`,
 		"put -- -k -h":                  `"op":"put","key":"-k","value":"-h"`,
 		"cas k absent v":                `"op":"cas","key":"k","expect":"absent","value":"v"`,
 		"cas k v -absent":               `"op":"cas","key":"k","value":"v"`,
 		"list -delimiter -- a -limit 2": `"op":"list","prefix":"a","delimiter":"--","limit":2`,
-		"list -after ":                  `"op":"list"`,
-		"list -delimiter ":              `"op":"list"`,
+		"list -after ":                  `"op":"list","limit":10000`,
+		"list -delimiter ":              `"op":"list","limit":10000`,
 		"rename a b":                    `"op":"rename","key":"a","to":"b"`,
 	} {
 		var sent string
@@ -59,15 +60,31 @@ func TestParse_ExpandsHomeInPaths(t *testing.T) {
 	}
 }
 
+func TestParse_AcceptsSettingsFromWindowsFiles(t *testing.T) {
+	env := map[string]string{"SERVERS": "\ufeffa:1,b:1\r", "RAFT_CLUSTER_ID": "c\r"}
+	for _, args := range [][]string{nil, {"-servers", env["SERVERS"], "-cluster-id", env["RAFT_CLUSTER_ID"]}} {
+		h := &host.Host{Getenv: func(name string) string { return env[name] }}
+		c := NewClient(&Call{Host: h, Flags: new(flag.FlagSet), words: args}, "", 0)
+		c.ServersFrom("SERVERS")
+		c.IdentityFlags()
+
+		assert.NoError(t, c.Parse())
+		assert.Equal(t, []string{"a:1", "b:1"}, c.Servers)
+		assert.Equal(t, "c", c.Cluster)
+	}
+}
+
 func TestParse_RejectsWithAdvice(t *testing.T) {
 	for line, want := range map[string]string{
-		"frob":                 `unknown command "frob"`,
+		"frob":                 `unknown command "frob"; these are the commands`,
+		"put k v -tiemout 1s":  "argument 3 isn't a flag of put; did you mean -timeout?\n",
+		"get k -raw -json":     "either -raw or -json",
 		"set k v":              "did you mean put?\n",
 		"get k -server a:1":    "did you mean -servers?\n",
 		"-data x":              "put a command such as first before the flags",
 		"-json get k":          "the command must come before its flags",
 		"first x":              `unexpected argument "x": first takes only flags`,
-		"first -frob":          `first has no flag "-frob"; -h lists its flags` + "\n",
+		"first -frob":          `"-frob" isn't a flag of first; -h lists its flags` + "\n",
 		"first -data":          "-data needs a value; write -data DIRECTORY",
 		"first -data ":         "-data needs a value",
 		"first -data=~bob/x":   "write the full path",
@@ -77,7 +94,7 @@ func TestParse_RejectsWithAdvice(t *testing.T) {
 		"cas a b c -absent":    "usage: cas KEY EXPECT? VALUE\n",
 		"put k -5":             "write -- before the arguments",
 		"put k -h":             "write -- before the arguments",
-		"get \xff":             `"\xff" is not valid UTF-8`,
+		"get \xff":             "argument 1 is not valid UTF-8",
 		"list -after \xff":     "not valid UTF-8",
 		"list -limit -1":       "non-negative decimal integer",
 		"list -limit 0x10":     "non-negative decimal integer",

@@ -31,7 +31,9 @@ var operations = map[string]Operation{
 }
 
 // runWith runs a test program that passes its requests to send. Every environment variable is set to "e:1, e:2".
-func runWith(send Send, args ...string) result {
+func runWith(send Send, args ...string) result { return runWithInput("", send, args...) }
+
+func runWithInput(stdin string, send Send, args ...string) result {
 	request := func(call *Call) error {
 		c := NewClient(call, "a:1", 0)
 		if call.Command.Name == "members" {
@@ -49,6 +51,8 @@ func runWith(send Send, args ...string) result {
 
 	var stdout, stderr strings.Builder
 	h := host.OS()
+	h.AbortOnCrash = nil
+	h.Stdin = strings.NewReader(stdin)
 	h.Stdout = &stdout
 	h.Stderr = &stderr
 	h.Getenv = func(string) string { return "e:1, e:2" }
@@ -68,7 +72,7 @@ func TestRun_FirstCommandIsDefault(t *testing.T) {
 
 func TestHelp_StatesExitCodes(t *testing.T) {
 	for line, want := range map[string]string{
-		"help":     "  first    comes first\n  cas      set a key if",
+		"help":     "  first    comes first\n  version  show which version of the program this is\n  cas  ",
 		"--help":   "usage: kv [COMMAND]",
 		"get -h":   "usage: get KEY [flags]\n",
 		"help cas": "-absent",

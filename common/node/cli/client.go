@@ -3,12 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
-	"unicode/utf8"
-
-	"github.com/go-json-experiment/json"
 
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/members"
@@ -45,6 +41,9 @@ type Client struct {
 	Cluster     string            // the required cluster ID; empty to accept any cluster
 	Credentials *auth.Credentials // nil without TLS
 
+	raw               bool // whether to print a value without a newline
+	expectsWordAbsent bool // whether this is a cas whose user may have meant -absent
+
 	servers  string
 	timeout  time.Duration
 	verbose  bool
@@ -65,14 +64,14 @@ func NewClient(call *Call, servers string, timeout time.Duration) *Client {
 // ServersFrom lets the named environment variable override the default for -servers.
 func (c *Client) ServersFrom(variable string) {
 	c.Flags.Lookup("servers").Usage += "; " + variable + " sets the default"
-	if servers := c.Getenv(variable); servers != "" {
+	if servers := setting(c.Getenv(variable)); servers != "" {
 		c.servers = servers
 	}
 }
 
 // IdentityFlags declares -cluster-id and the flags for TLS.
 func (c *Client) IdentityFlags() {
-	c.Flags.StringVar(&c.Cluster, "cluster-id", c.Getenv("RAFT_CLUSTER_ID"),
+	c.Flags.StringVar(&c.Cluster, "cluster-id", setting(c.Getenv("RAFT_CLUSTER_ID")),
 		"use only the cluster with this `ID`; RAFT_CLUSTER_ID sets the default")
 	c.tlsFlags = auth.Flags(c.Flags)
 }
@@ -87,11 +86,15 @@ func (c *Client) VerboseFlag() {
 const StepMarkEnv = "RAFT_STEP_MARK"
 
 // Parse calls [Call.Parse], sets Servers and Tracef, and loads the Credentials.
-func (c *Client) Parse() (err error) {
+func (c *Client) Parse() error {
 	if err := c.Call.Parse(); err != nil {
 		return err
 	}
+	return c.configure()
+}
 
+// configure does the part of Parse that follows [Call.Parse].
+func (c *Client) configure() (err error) {
 	if c.verbose {
 		var mu sync.Mutex // keeps the lines apart, and their times in order
 		began := time.Now()
@@ -124,88 +127,4 @@ func (c *Client) Context() (context.Context, context.CancelFunc) {
 		cancel()
 		stop()
 	}
-}
-
-// A Send function sends a request to servers and returns the response if the request succeeded. The request and the
-// response are protocol lines without the trailing newline. The function must be safe for concurrent use.
-type Send func(ctx context.Context, servers []string, request []byte) (response []byte, err error)
-
-// Request runs the command of an operation: it parses the command line, sends the request, and prints the response.
-func (c *Client) Request(send Send) error {
-	line, err := c.parseRequest()
-	if err != nil {
-		return err
-	}
-
-	ctx, cancel := c.Context()
-	defer cancel()
-	if c.Command.Name == "status" && len(c.Servers) > 1 {
-		return c.statusOfAll(ctx, send, line)
-	}
-
-	response, err := send(ctx, c.Servers, line)
-	if err != nil {
-		return err
-	}
-	if c.Command.Name == "status" {
-		defer c.note(leaderNotes(readStatus(response))) // below the status, as with several servers
-	}
-	return c.PrintResponse(response)
-}
-
-// A request holds the request fields that can be set from the command line.
-type request struct {
-	ID        int               `json:"id"`
-	Op        string            `json:"op"`
-	Arguments map[string]string `json:",embed,inline"` // keyed by field name
-	Delimiter string            `json:"delimiter,omitzero"`
-	After     string            `json:"after,omitzero"`
-	Limit     uint64            `json:"limit,omitzero"`
-}
-
-// parseRequest parses the command line and returns the encoded request.
-func (c *Client) parseRequest() ([]byte, error) {
-	r := request{ID: 1, Op: c.Command.Name, Arguments: map[string]string{}}
-	absent := false
-	switch r.Op {
-	case "cas":
-		c.Flags.BoolVar(&absent, "absent", false, "swap only if the key doesn't exist; omit EXPECT")
-	case "list":
-		c.Flags.StringVar(&r.Delimiter, "delimiter", "",
-			"list one level: group keys by what comes before this `text`")
-		c.Flags.StringVar(&r.After, "after", "", "list only keys that come after this `text`")
-		c.Flags.Uint64Var(&r.Limit, "limit", 0, "maximum `number` of keys; 0 means 1000")
-	case "log":
-		c.Flags.Uint64Var(&r.Limit, "limit", 0, "`number` of entries, counted from the end; 0 means 20")
-	}
-	if err := c.Parse(); err != nil {
-		return nil, err
-	}
-
-	for _, text := range append([]string{r.Delimiter, r.After}, c.Args...) {
-		if !utf8.ValidString(text) {
-			return nil, Usagef("%.40q is not valid UTF-8; encode binary data first, for example as base64", text)
-		}
-	}
-
-	if r.Op == "change" {
-		return c.changeRequest()
-	}
-
-	args := c.Args
-	op := c.Operations[r.Op]
-	for _, name := range op.Args {
-		switch {
-		case name == "expect" && absent:
-		case len(args) > 0:
-			r.Arguments[name] = args[0]
-			args = args[1:]
-		case !slices.Contains(op.Optional, name):
-			return nil, c.Misused()
-		}
-	}
-	if len(args) > 0 {
-		return nil, c.Misused()
-	}
-	return json.Marshal(r)
 }

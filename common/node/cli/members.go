@@ -23,9 +23,9 @@ func ParseMembers(args []string) ([]members.Member, error) {
 	return all, nil
 }
 
-// changeRequest returns the encoded request for a membership change such as "-ID +ID=PEER/CLIENT".
-func (c *Client) changeRequest() ([]byte, error) {
-	var remove, joining []string
+// parseChange parses the arguments of a membership change such as "-ID +ID=PEER/CLIENT".
+func (c *Client) parseChange() (remove []string, add []members.Member, err error) {
+	var joining []string
 	for word := range strings.FieldsSeq(strings.Join(c.Args, " ")) {
 		if id, ok := strings.CutPrefix(word, "-"); ok {
 			remove = append(remove, id)
@@ -34,14 +34,11 @@ func (c *Client) changeRequest() ([]byte, error) {
 		}
 	}
 	if remove == nil && joining == nil {
-		return nil, c.Misused()
+		return nil, nil, c.Misused()
 	}
 
-	add, err := ParseMembers(joining)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(map[string]any{"id": 1, "op": "change", "remove": remove, "add": add})
+	add, err = ParseMembers(joining)
+	return remove, add, err
 }
 
 // PrintChange prints after, the response to a membership change. It also writes a summary of the change to standard

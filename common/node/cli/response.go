@@ -1,18 +1,18 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 
 	"raftworkbook/common/node/members"
+	"raftworkbook/common/node/quote"
 )
 
 // A response has named fields for the results that need special treatment. Rest collects all others.
@@ -67,7 +67,18 @@ func (c *Client) PrintResponse(line []byte) error {
 
 	data, notes := []string{plainJSON(line)}, []string(nil)
 	if !c.JSON {
-		data, notes = r.describe(c.Command.Name, c.onTerminal())
+		data, notes = r.describe(c.Command.Name)
+	}
+
+	hasNewline := func(name string) bool { return strings.Contains(name, "\n") }
+	splitsKey := slices.ContainsFunc(r.Keys, hasNewline) || slices.ContainsFunc(r.Prefixes, hasNewline)
+	switch {
+	case splitsKey && !c.JSON && !c.onTerminal(): // on a terminal, Print quotes the key
+		return errors.New("a key contains a newline, so it would look like two keys; use -json")
+	case c.raw && !isFalse(r.Found):
+		return c.write(r.Rest.text("value"))
+	case c.expectsWordAbsent && !c.JSON && isFalse(r.Found):
+		notes = []string{`not swapped: the key doesn't exist; to create it, write -absent, because "absent" is a value`}
 	}
 
 	notFound := isFalse(r.Found) && c.Command.Name != "delete"
@@ -91,7 +102,16 @@ func (c *Client) note(notes []string) {
 // plainJSON returns a line without the escapes that only HTML needs.
 func plainJSON(line jsontext.Value) string {
 	line.Format()
-	return string(line)
+	return escapeControls(line)
+}
+
+// unescapedControl matches the control characters that JSON allows in a string.
+var unescapedControl = regexp.MustCompile(`[\x7f-\x9f]`)
+
+// escapeControls returns the same JSON value in a form that a terminal won't interpret.
+func escapeControls(value jsontext.Value) string {
+	escape := func(control string) string { return fmt.Sprintf(`\u%04x`, []rune(control)[0]) }
+	return unescapedControl.ReplaceAllStringFunc(string(value), escape)
 }
 
 func isFalse(b *bool) bool { return b != nil && !*b }
@@ -104,7 +124,7 @@ var aboutMembers = []string{"members", "change", "add", "remove", "replace"}
 var usualResults = []string{"value", "length", "session"}
 
 // describe formats the response to a command as lines of data for standard output and notes for standard error.
-func (r response) describe(command string, onTerminal bool) (data, notes []string) {
+func (r response) describe(command string) (data, notes []string) {
 	if _, known := operationHelp[command]; known { // hide fields from newer servers, which could break scripts
 		isUnusual := func(name string, _ jsontext.Value) bool { return !slices.Contains(usualResults, name) }
 		maps.DeleteFunc(r.Rest, isUnusual)
@@ -124,9 +144,9 @@ func (r response) describe(command string, onTerminal bool) (data, notes []strin
 		return []string{"swapped"}, nil
 	case r.Status != nil:
 		r.Status.Format(jsontext.WithIndent("  "))
-		return strings.Split(string(r.Status), "\n"), nil
+		return strings.Split(escapeControls(r.Status), "\n"), nil
 	case r.Keys != nil || r.Prefixes != nil:
-		return r.describeKeys(onTerminal)
+		return r.describeKeys()
 	case r.Log != nil && r.More:
 		return r.Log, []string{"there are older entries; -limit shows up to 1000"}
 	case r.Log != nil:
@@ -138,31 +158,17 @@ func (r response) describe(command string, onTerminal bool) (data, notes []strin
 	}
 }
 
-func (r response) describeKeys(onTerminal bool) (names, notes []string) {
+func (r response) describeKeys() (names, notes []string) {
 	names = slices.Concat(r.Keys, r.Prefixes)
-	if r.More {
-		notes = append(notes, "there are more keys; continue with -after "+shellQuote(slices.Max(names)))
+	if !r.More || len(names) == 0 {
+		return names, nil
 	}
-	hasNewline := slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, "\n") })
-	if hasNewline && !onTerminal { // on a terminal, Print quotes the key
-		notes = append(notes, "a key contains a newline, so a script must use -json to tell the keys apart")
-	}
-	return names, notes
-}
 
-var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
-
-// shellQuote quotes s, if necessary, so that a shell reads it as a single word.
-func shellQuote(s string) string {
-	switch {
-	case plainWord.MatchString(s):
-		return s
-	case strings.ContainsFunc(s, unicode.IsControl):
-		quoted := strconv.Quote(s)
-		return "$'" + strings.ReplaceAll(quoted[1:len(quoted)-1], "'", `\'`) + "'"
-	default:
-		return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+	last := slices.Max(names)
+	if strings.Contains(last, "\x00") { // no argument can contain this byte
+		return names, []string{"there are more keys; raise -limit to see them"}
 	}
+	return names, []string{"there are more keys; continue with -after " + quote.Shell(last)}
 }
 
 func (r response) describeMembers() (rows, notes []string) {

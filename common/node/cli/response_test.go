@@ -26,6 +26,10 @@ func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
 		{"get k", `"found":false,"staleness_ms":3`, result{stderr: "absent\n", code: No}},
 		{"get k -json", `"found":false`, result{stdout: `{"id":1,"ok":true,"found":false}` + "\n", code: No}},
 		{"get k -json", `"value":"\u003c"`, result{stdout: `{"id":1,"ok":true,"value":"<"}` + "\n"}},
+		{"get k -json", `"value":"\u007f\u0085"`, result{stdout: `{"id":1,"ok":true,"value":"\u007f\u0085"}` + "\n"}},
+		{"get k -raw", `"found":true,"value":" v\r\n\u001b"`, result{stdout: " v\r\n\x1b"}},
+		{"get k -raw", `"found":true,"value":""`, result{}},
+		{"get k -raw", `"found":false`, result{stderr: "absent\n", code: No}},
 		{"delete k", `"found":true`, result{stdout: "ok\n"}},
 		{"delete k", `"found":false`, result{stderr: "absent\n"}},
 		{"cas k a b", `"swapped":true`, result{stdout: "swapped\n"}},
@@ -33,12 +37,8 @@ func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
 		{"cas k a b", `"swapped":false,"found":false`, result{"", "not swapped: absent\n", No}},
 		{"list", `"keys":[],"prefixes":[]`, result{}},
 		{
-			"list", `"keys":["it's"],"prefixes":["a/"],"more":true`,
+			"list -limit 2", `"keys":["it's"],"prefixes":["a/"],"more":true`,
 			result{"it's\na/\n", `there are more keys; continue with -after 'it'\''s'` + "\n", Done},
-		},
-		{
-			"list", `"keys":["a\nb"]`,
-			result{"a\nb\n", "a key contains a newline, so a script must use -json to tell the keys apart\n", Done},
 		},
 		{"log", `"log":["e"],"more":true`, result{"e\n", "there are older entries; -limit shows up to 1000\n", Done}},
 		{"status", `"status":{"node":"n1"}`, result{stdout: "{\n  \"node\": \"n1\"\n}\n"}},
@@ -55,11 +55,20 @@ func TestResponse_StandardOutputHasOnlyData(t *testing.T) {
 }
 
 func TestResponse_NoteHasNoControlCharacters(t *testing.T) {
-	got := runWith(responds(`{"keys":["\u001b[2J"],"more":true}`), "list")
-	assert.Equal(t, `there are more keys; continue with -after $'\x1b[2J'`+"\n", got.stderr)
+	got := runWith(responds(`{"keys":["\u001b[2J"],"more":true}`), "list", "-limit=1")
+	assert.Equal(t, `there are more keys; continue with -after ''"$(printf '\033')"'[2J'`+"\n", got.stderr)
+
+	fails := func(context.Context, []string, []byte) ([]byte, error) { return nil, errors.New("\x1b[2J") }
+	assert.Equal(t, `\x1b[2J`+"\n", runWith(fails, "get", "k").stderr)
 }
 
-func TestResponse_TerminalNeedsNoNoteOnNewlines(t *testing.T) {
+func TestResponse_PointsFromAbsentToFlag(t *testing.T) {
+	got := runWith(responds(`{"swapped":false,"found":false}`), "cas", "k", "absent", "v")
+	assert.Contains(t, got.stderr, "write -absent")
+	assert.Equal(t, No, got.code)
+}
+
+func TestResponse_TerminalShowsKeyWithNewline(t *testing.T) {
 	device, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0) // a character device, like a terminal
 	require.NoError(t, err)
 	defer device.Close()

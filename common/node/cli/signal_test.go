@@ -22,6 +22,9 @@ import (
 // signalEnv turns the test binary into a program whose commands receive the signal with this number while they wait.
 const signalEnv = "CLI_TEST_SIGNAL"
 
+// crash stands for a panic instead of a signal.
+const crash = syscall.Signal(0)
+
 func TestMain(m *testing.M) {
 	if number, err := strconv.Atoi(os.Getenv(signalEnv)); err == nil {
 		os.Exit(signaledProgram(syscall.Signal(number)).Run(host.OS(), os.Args[1:]))
@@ -42,6 +45,9 @@ func signaledProgram(sig syscall.Signal) Program {
 		return nil
 	}
 	send := func(ctx context.Context, _ []string, _ []byte) ([]byte, error) {
+		if sig == crash {
+			panic("a bug")
+		}
 		syscall.Kill(os.Getpid(), sig)
 		<-ctx.Done()
 		return nil, errors.New("the outcome")
@@ -63,7 +69,7 @@ func runSignaled(t *testing.T, sig syscall.Signal, args ...string) (output strin
 	defer cancel()
 
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
-	cmd.Env = append(os.Environ(), signalEnv+"="+strconv.Itoa(int(sig)))
+	cmd.Env = append(os.Environ(), signalEnv+"="+strconv.Itoa(int(sig)), "GOTRACEBACK=")
 	out, _ := cmd.CombinedOutput()
 	return string(out), cmd.ProcessState.Sys().(syscall.WaitStatus)
 }
@@ -72,6 +78,13 @@ func TestSignal_StopsNodeCleanly(t *testing.T) {
 	for _, sig := range []syscall.Signal{syscall.SIGINT, syscall.SIGTERM} {
 		output, status := runSignaled(t, sig, "node")
 		assert.Zero(t, status.ExitStatus(), "%v: %s", sig, output)
+	}
+}
+
+func TestCrash_DoesNotLookLikeUsageError(t *testing.T) {
+	for _, sig := range []syscall.Signal{syscall.SIGQUIT, crash} {
+		output, status := runSignaled(t, sig, "put", "x", "1")
+		assert.Equal(t, syscall.SIGABRT, status.Signal(), output)
 	}
 }
 

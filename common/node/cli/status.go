@@ -212,7 +212,7 @@ func clusterNotes(statuses []Fields, asked int) []string {
 	switch {
 	case len(clusters) > 1:
 		return []string{fmt.Sprintf("These servers belong to %d separate clusters, which don't share their writes. "+
-			"A client without -cluster-id may use any of them.", len(clusters))}
+			"Choose one with -cluster-id.", len(clusters))}
 	case unclaimed == asked:
 		return []string{`None of these servers is in a cluster. To create a new, empty one, use "init".`}
 	}
