@@ -64,3 +64,6 @@ func (r *Raft) Entry(index Index) (Entry, bool) {
 	}
 	return r.log.entries[r.log.offset(index)], true
 }
+
+// ConfigIndex returns an index after which the log has no configuration entry.
+func (r *Raft) ConfigIndex() Index { return r.config.index }

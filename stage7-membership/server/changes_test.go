@@ -1,16 +1,20 @@
 package server
 
 import (
+	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"raftworkbook/common/check/rule"
 	"raftworkbook/stage7-membership/api"
+	"raftworkbook/stage7-membership/client"
 	"raftworkbook/stage7-membership/raft"
 )
 
@@ -386,6 +390,52 @@ func TestChange_LateRetryKeepsSuccessor(t *testing.T) {
 
 		remove.Remove = []string{"n3"} // without the full ID, this could mean the old n3 or the new one
 		requireError(t, api.BadRequest, c.do("n1", remove))
+	})
+}
+
+func TestChange_LateCopyUndoesNothing(t *testing.T) {
+	rule.Is(t, "a copy of a client's change that arrives after a later change is refused, even under a new leader "+
+		"that has restarted from a snapshot")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		late := c.changeOf("-n3")
+		late.AsOf = uint64(c.status("n1").AppliedIndex)
+		requireOK(t, c.do("n1", late))
+		requireOK(t, c.do("n1", late)) // a retry still succeeds
+		c.change("+n3", "n1 n2 n3")
+
+		requireError(t, api.Outdated, c.do("n1", late))
+		require.Nil(t, c.node("n2").Snapshot())
+		c.restart("n2")
+		c.lead("n2")
+		requireError(t, api.Outdated, c.do("n2", late))
+
+		require.Equal(t, "n1 n2 n3", names(listMembers(c.node("n2").state().config)))
+	})
+}
+
+func TestChange_ConcurrentCommandsBothSucceed(t *testing.T) {
+	rule.Is(t, "if another change gets in the way of a client's change, the client sends it again for the new membership")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.setFault(fault{delay: tick}, "n1>n2", "n1>n3", "n1>n4", "n1>n5") // so that the two commands overlap
+
+		var commands sync.WaitGroup
+		for _, name := range []string{"n4", "n5"} {
+			commands.Go(func() {
+				c.command(func(ctx context.Context, operator *client.Client) {
+					_, _, err := operator.ChangeMembers(ctx, []string{name}, nil)
+					assert.NoError(t, err)
+				})
+			})
+		}
+		commands.Wait()
+
+		require.Equal(t, "n1 n2 n3", names(listMembers(c.node("n1").state().config)))
+		c.heal()
+		c.waitForHeartbeat()
 	})
 }
 

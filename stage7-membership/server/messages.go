@@ -19,7 +19,7 @@ const Protocol = 7
 func (n *Node) deliver(from string, line []byte) error {
 	var m envelope
 	err := jsonv2.Unmarshal(line, &m)
-	misdirected := m.From != from || m.To != n.identity.id
+	misdirected := m.From != from || m.To != n.identity.id()
 	if err != nil || misdirected {
 		return fmt.Errorf("invalid message from %s to %s: it is malformed, or names other nodes", from, n.ID)
 	}

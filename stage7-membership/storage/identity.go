@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"slices"
+
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage7-membership/raft"
 )
@@ -8,12 +10,15 @@ import (
 // An Identity holds the IDs of a node and its cluster. It's saved in the same file as the node's votes and entries, so
 // a node that loses the file also loses its ID, and can't be mistaken for the member that it used to be.
 type Identity struct {
-	ID      string `json:"id"`      // the node's ID, chosen when its directory was created, or by the recover command
+	ID      string `json:"id"`      // the node's ID; once it's in a cluster, only the recover command changes it
 	Cluster string `json:"cluster"` // its cluster's ID; empty until the node joins a cluster
 }
 
 // Identity returns the most recently saved identity.
 func (w *WAL) Identity() Identity { return w.header.Identity }
+
+// IDs returns every ID that the file contains, oldest first.
+func (w *WAL) IDs() []string { return append(slices.Clone(w.earlierIDs), w.header.Identity.ID) }
 
 // SaveIdentity is like Save, but also updates the identity in the same record. Records are atomic, so a crash can't
 // leave a bootstrap node with a cluster ID but without the cluster's first entry.

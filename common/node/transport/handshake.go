@@ -57,7 +57,7 @@ const (
 // sendHandshake performs the handshake on an outgoing connection. It returns nil if each node accepts the other.
 func (t *Transport) sendHandshake(l *link, id string) error {
 	t.mu.Lock()
-	h := Handshake{Protocol: t.config.Protocol, Cluster: t.cluster, From: t.config.ID, To: id}
+	h := Handshake{Protocol: t.config.Protocol, Cluster: t.cluster, From: t.id, To: id}
 	t.mu.Unlock()
 
 	l.SetDeadline(time.Now().Add(handshakeTimeout))
@@ -160,9 +160,9 @@ func (t *Transport) admitPeer(h Handshake) *Rejection {
 	case h.Cluster != t.cluster:
 		return rejectf("%s and its peer belong to different clusters; check the flags on both nodes",
 			quote.Short(h.From, 40))
-	case h.To != t.config.ID:
+	case h.To != t.id:
 		return rejectf("this address belongs to %s, not to %s; correct the peer address",
-			t.config.ID, quote.Short(h.To, 40))
+			t.id, quote.Short(h.To, 40))
 	case !t.isPeer(h.From):
 		return rejectf("%s isn't in its peer's member list; start all nodes with the same members",
 			quote.Short(h.From, 40))

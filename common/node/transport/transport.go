@@ -17,7 +17,7 @@ import (
 
 // A Config holds a node's identity and the callbacks that its transport uses.
 type Config struct {
-	// ID is this node's ID.
+	// ID is this node's ID, until SetID changes it.
 	ID string
 	// Protocol is the wire protocol version, starting at 1. Nodes with different versions reject each other.
 	Protocol int
@@ -50,6 +50,7 @@ type Transport struct {
 	lastRejection atomic.Value // the Reason (a string) of the latest permanent rejection
 
 	mu      sync.Mutex
+	id      string
 	cluster string
 	peers   map[string]peer // by ID
 	// links holds the outgoing connections, followed by the incoming connections from oldest to newest.
@@ -58,7 +59,7 @@ type Transport struct {
 
 // New returns a transport with no peers. Call SetPeers to add them.
 func New(c Config) *Transport {
-	t := &Transport{config: c, peers: map[string]peer{}}
+	t := &Transport{config: c, id: c.ID, peers: map[string]peer{}}
 	if c.Admit == nil {
 		t.config.Admit = t.admitPeer
 	}
