@@ -23,7 +23,7 @@ var operationHelp = map[string]string{
 	"log":      "show the last entries of a node's log",
 	"trace":    "turn a node's tracing on or off",
 	"register": "open a session and print its ID",
-	"snapshot": "make a node take a snapshot and compact its log",
+	"snapshot": "make each server take a snapshot and compact its log",
 	"members":  "list the members",
 	"change":   `change the membership by node ID ("add", "remove" and "replace" accept names)`,
 }
@@ -55,7 +55,7 @@ func NewClient(call *Call, servers string, timeout time.Duration) *Client {
 	c := &Client{Call: call}
 	call.Flags.StringVar(&c.servers, "servers", servers,
 		"`addresses` of the servers, as A,B,C; "+
-			"status queries all of them, and other node-specific commands use the first")
+			"status and snapshot ask all of them, and other node-specific commands use the first")
 	call.Flags.DurationVar(&c.timeout, "timeout", timeout, "maximum `duration` of the command")
 	call.Flags.BoolVar(&c.JSON, "json", false, "print the response as JSON")
 	return c

@@ -33,7 +33,7 @@ const (
 // forOneNode lists the operations that concern a single server, whatever its cluster. readOnly lists the other
 // operations that change nothing.
 var (
-	forOneNode = []string{"status", "lead", "log", "trace", "snapshot"}
+	forOneNode = []string{"status", "lead", "log", "trace"}
 	readOnly   = []string{"get", "list", "members"}
 )
 

@@ -29,9 +29,12 @@ func (c *Client) Request(send Send) error {
 	}
 
 	var response []byte
-	if r.Op == "list" {
+	switch r.Op {
+	case "list":
 		response, err = c.list(ctx, send, r)
-	} else {
+	case "snapshot":
+		response, err = c.snapshotAll(ctx, send, r.encode())
+	default:
 		response, err = c.sendToOneCluster(ctx, send, r.encode())
 	}
 	if err != nil {
