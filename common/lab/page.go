@@ -22,6 +22,9 @@ const (
 	monitorPause = 500 * time.Millisecond
 	samplePause  = time.Second
 
+	// After reading large stores, the lab rests this many times as long as that took, so it doesn't slow the nodes down.
+	largeStoreRest = 10
+
 	// A cluster counts as busy when it has taken more than maxSteps steps in roughly the last eight checks. It is quiet
 	// again when the sum of its commit indexes grows by less than quietEntries between two samples.
 	maxSteps     = 250
@@ -66,11 +69,18 @@ func (l *Lab) runFromPage(ctx context.Context, line string) string {
 
 // followSilent periodically records the state of the nodes that don't write a trace.
 func (l *Lab) followSilent() {
+	pause := monitorPause
 	for {
-		if err := sleep(l.ctx, monitorPause); err != nil {
+		if err := sleep(l.ctx, pause); err != nil {
 			return
 		}
+
+		began := time.Now()
 		l.recordSilent()
+		pause = monitorPause
+		if l.hasLargeStore() {
+			pause += largeStoreRest * time.Since(began)
+		}
 	}
 }
 

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -220,7 +219,7 @@ func (l *Lab) recordCommand(line string) (done func(answer string, err error)) {
 	return func(answer string, err error) {
 		l.recordProcesses(began)
 		l.recordFaults(began)
-		if l.opt.Record { // a scene could finish before followSilent polls the nodes
+		if l.opt.Record && !l.hasLargeStore() { // a scene could finish before followSilent polls the nodes
 			l.recordSilent()
 		}
 
@@ -251,6 +250,7 @@ func (l *Lab) recordProcess(n *node, state string, at time.Time) {
 
 	if state == dead {
 		l.recorder.forget(n)
+		n.store.Store(nil)
 		if !slices.Contains(l.members(), n) {
 			state = "gone"
 		}
@@ -283,8 +283,13 @@ func (l *Lab) recordSilent() {
 	silent := slices.DeleteFunc(l.running(), func(n *node) bool { return n.hasTrace.Load() })
 	each(silent, func(n *node) error { // an unresponsive node keeps its last recorded state
 		l.recordStatus(n)
-		return l.recordStore(n)
+		s, err := l.readStore(n)
+		if err == nil {
+			n.store.Store(s)
+		}
+		return err
 	})
+	l.recordStores()
 }
 
 func (l *Lab) recordStatus(n *node) {
@@ -303,42 +308,4 @@ func (l *Lab) recordStatus(n *node) {
 		AppliedIndex: s.AppliedIndex.Value,
 	}}
 	l.recorder.addNew("step "+n.ID, time.Now(), recording.Event{Step: new(step.Clean())})
-}
-
-// recordStore records the first few keys and values in a node's store. Its connection bypasses all link faults.
-func (l *Lab) recordStore(n *node) error {
-	ctx, cancel := context.WithTimeout(l.ctx, statusTimeout)
-	defer cancel()
-
-	conn, err := l.dial(ctx, n, nil)
-	if err != nil {
-		return err
-	}
-	c := wire.New(conn)
-	defer c.Close()
-
-	var staleness *uint64
-	if l.opt.Stage >= grammar.FirstSession {
-		staleness = new(uint64(time.Hour.Milliseconds())) // allow stale reads, so that followers respond too
-	}
-
-	list, err := c.Do(ctx, wire.Request{Op: "list", Limit: trace.MaxKeys, MaxStalenessMS: staleness})
-	if err != nil {
-		return err
-	}
-
-	values := map[string]string{}
-	for _, key := range list.Keys {
-		resp, err := c.Do(ctx, wire.Request{Op: "get", Key: key, MaxStalenessMS: staleness})
-		if err != nil {
-			return err
-		}
-		if resp.Value != nil {
-			values[key] = *resp.Value
-		}
-	}
-
-	store := recording.Store{Node: n.ID, Store: trace.NewStore(values, list.More)}
-	l.recorder.addNew("store "+n.ID, time.Now(), recording.Event{Store: &store})
-	return nil
 }

@@ -121,7 +121,7 @@ func (w wireMessage) message() Message {
 	case w.Length != nil:
 		return response(true, strconv.Itoa(*w.Length))
 	case len(w.Keys) > 0:
-		return response(true, strings.Trim(word(strings.Join(w.Keys, " ")), `"`))
+		return response(true, bounded(strings.Join(w.Keys, " "), MaxShown))
 	default:
 		return response(true, "ok")
 	}

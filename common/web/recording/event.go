@@ -86,6 +86,8 @@ type Timer struct {
 type Store struct {
 	Node string `json:"node"`
 	trace.Store
+	// Absent lists keys that other nodes report and this one doesn't have. It's only needed if More is set.
+	Absent []string `json:"absent,omitempty"`
 }
 
 // A Fault describes a network fault that affects one direction of a link.

@@ -2,9 +2,6 @@
 /** @import { Event } from './model/events.js' */
 import { start } from './start.js'
 
-/** Events that arrive within this many milliseconds of connecting are mostly history, so the page skips past them. */
-const LOADING = 500
-
 /** The delay between attempts to reconnect, in milliseconds. */
 const LOOK_PAUSE = 300
 
@@ -12,9 +9,12 @@ const player = start({ run })
 const secret = read('secret')
 /** @type {(event: Event) => boolean} */
 const isCommand = event => Boolean(event.command ?? event.caption)
+/** @type {(event: Event) => boolean} */
+const isClock = event => Object.keys(event).join() === 'at'
 
 let clusters = 0
-let skipUntil = 0
+/** A cluster's events so far, for as long as the server is sending its history. @type {Event[] | undefined} */
+let past
 /** @type {EventSource | undefined} */
 let stream
 /** The ID of the last batch of events that the page has received. */
@@ -56,26 +56,39 @@ function follow(path) {
 }
 
 /**
- * receive passes events to the player. It skips the first cluster's history, but plays later clusters from their first
- * command.
+ * receive passes events to the player. It holds back a cluster's history until that is complete, so that the page never
+ * shows the past as the present. The server ends the history with an event that only advances the clock.
  * @param {Event[]} events
  */
 function receive(events) {
-  const { cluster } = events[0]
-  if (cluster) {
-    clusters++
-    skipUntil = performance.now() + LOADING
-    document.title = cluster.title
-    player.connect({ run })
+  if (events[0].cluster) past = []
+  if (!past) {
+    player.receive(events)
+    return
   }
+
+  past.push(...events)
+  if (events.some(isClock)) {
+    showCluster(past)
+    past = undefined
+  }
+}
+
+/**
+ * showCluster switches to a cluster. It skips the first cluster's history, but plays later clusters from their first
+ * command.
+ * @param {Event[]} events the history
+ */
+function showCluster(events) {
+  clusters++
+  document.title = events[0].cluster?.title ?? ''
+  player.connect({ run })
 
   const wanted = clusters > 1 ? events.findIndex(isCommand) : -1
   const old = wanted < 0 ? events : events.slice(0, wanted)
   player.receive(old)
-  if (performance.now() < skipUntil) player.playback.skip()
-
+  player.playback.skip()
   player.receive(events.slice(old.length))
-  if (wanted >= 0) skipUntil = 0
 }
 
 /** followNext waits for the next server on this port and connects to it. See key.go for how the URL is derived. */
@@ -110,10 +123,12 @@ async function digest(text) {
 }
 
 /**
- * run sends a command to the server. The command's output arrives through the event stream.
+ * run sends a command to the server and returns its answer, which also arrives through the event stream.
  * @param {string} line
+ * @returns {Promise<string>}
  */
 async function run(line) {
   const response = await fetch('run', { method: 'POST', body: JSON.stringify(line) })
   if (!response.ok) throw new Error(await response.text())
+  return response.json()
 }

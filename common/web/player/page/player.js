@@ -15,7 +15,7 @@ import { WIDE_FROM } from './view/sheet.js'
 
 /**
  * @typedef {object} Source what the cluster can do, if there is one
- * @property {(line: string) => Promise<void>} [run]
+ * @property {(line: string) => Promise<string | void>} [run] resolves to the answer, unless the page shows it elsewhere
  * @property {boolean} [virtual] it runs in the browser, and the page around the player has the prompt
  * @property {boolean} [waits] its clock doesn't run by itself, so each frame waits for Next, as in a saved recording
  *
@@ -54,6 +54,7 @@ export class Player {
   extras = () => undefined
 
   #isAwake = false
+  #showsLongAnswer = false
 
   /** @param {HTMLElement} root @param {Source} source */
   constructor(root, source) {
@@ -147,7 +148,12 @@ export class Player {
   /** @param {string} line */
   async run(line) {
     try {
-      await this.source.run?.(line)
+      const answer = (await this.source.run?.(line)) ?? ''
+
+      // The prompt has room for one line, so open the history for a longer answer, and close it after the next command.
+      const isLong = answer.includes('\n')
+      if (isLong || this.#showsLongAnswer) this.showAnswers(isLong)
+      this.#showsLongAnswer = isLong
     } catch (error) {
       this.receive([{ at: this.recording.timeline.now, command: { line, done: true, answer: String(error) } }])
     }

@@ -17,7 +17,7 @@ const ok = respond()
 const lost = { ...ok, lost: true }
 
 /** @param {Parameters<typeof callsAfter>[1][]} messages */
-const callsOf = (...messages) => messages.reduce((calls, m) => callsAfter(calls, m, []), /** @type {Call[]} */ ([]))
+const callsOf = (...messages) => messages.reduce((calls, m) => callsAfter(calls, m, [], []), /** @type {Call[]} */ ([]))
 
 /** @param {Call[]} calls */
 const shown = calls =>
@@ -78,5 +78,6 @@ test('a store counts as diverged only if nothing will repair it', () => {
   assert.deepEqual(diverged({}), ['x'])
   assert.deepEqual(diverged({ features: ['store', 'log'] }), [])
   assert.deepEqual(diverged({ faults: [{ from: 'n1', to: 'n2', kind: 'delay' }] }), [])
+  assert.deepEqual(diverged({ faults: [{ from: 'n1', to: 'n2', kind: 'delay' }], calls: callsOf(...twoPuts) }), ['x'])
   assert.deepEqual(diverged({ calls: callsOf(ask('put x new'), ask('put x new', 'n1', 'n2')) }), [])
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { isStale, roleOf } from '../page/model/node.js'
+import { isStale, missedRemoval, roleOf } from '../page/model/node.js'
 import { suggestions } from '../page/model/suggestions.js'
 import { countVotes } from '../page/model/quorum.js'
 import { remarkOn } from '../page/model/speech.js'
@@ -46,6 +46,19 @@ test('an empty node is a learner once the leader adds it, but not because the le
   assert.equal(lastRoleAfter(leader('n1', 'n3#cc'), empty), 'learner')
 })
 
+test('a node has missed its removal only if a later configuration leaves it out', () => {
+  const n3 = step('n3', {}, { detail: { config_index: 5 } })
+  /** @param {number} index @param {string[]} voters */
+  const isRemovedBy = (index, ...voters) => {
+    const nodes = nodesAfter(step('n1', { role: 'leader' }, { detail: { config_index: index, voters } }), n3)
+    return missedRemoval(nodes[1], nodes)
+  }
+
+  assert.equal(isRemovedBy(6, 'n1', 'n2'), true)
+  assert.equal(isRemovedBy(6, 'n1', 'n3'), false)
+  assert.equal(isRemovedBy(1, 'n1', 'n2'), false)
+})
+
 test('a joint configuration has two majorities', () => {
   const detail = { next: ['n1', 'n2', 'n3', 'n4', 'n5'], joint: true, votes: ['n3', 'n4', 'n5'] }
   const [node] = nodesAfter(step('n3', {}, { detail }))
@@ -59,6 +72,7 @@ test('a missing key counts as a difference only if the node has reported its who
   const full = { store: { node: 'n1', pairs: [{ key: 'x', value: '' }] } }
   assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [] } })).size, 1)
   assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [], more: true } })).size, 0)
+  assert.equal(differingKeys(nodesAfter(full, { store: { node: 'n2', pairs: [], more: true, absent: ['x'] } })).size, 1)
 })
 
 test('without a log, a store changes with the write, not after the response', () => {

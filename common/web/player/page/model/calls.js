@@ -1,7 +1,8 @@
 // Tracks the client's recent requests and their outcomes. Lists of calls are immutable, so updates return a new list.
-/** @import { Delivery, Message } from './events.js' */
+/** @import { Delivery, Fault, Message } from './events.js' */
 /** @import { Node } from './node.js' */
 import { fieldsOf } from './events.js'
+import { isHeldUp } from './groups.js'
 import { isRejection } from './messages.js'
 import { clusterOf, leaderOf } from './node.js'
 
@@ -12,6 +13,7 @@ import { clusterOf, leaderOf } from './node.js'
  * @property {Delivery} [response]
  * @property {string[]} [copies] the nodes that have a write, as far as a leader without a log knows
  * @property {string[]} [reached] the followers that such a write has reached, whether or not the leader knows it
+ * @property {string[]} [heldUp] the nodes that were paused or behind a slow link when the request arrived
  * @property {Call} [missed] the acknowledged write that this read should have seen
  * @property {boolean} [isLoss] the missed write isn't just late, because the node has nothing left to catch up on
  * @property {boolean} [isDone] its command has ended, so the client is no longer waiting
@@ -59,11 +61,12 @@ export const writesTo = (calls, key) => calls.filter(({ request }) => isWrite(re
  * @param {Call[]} calls
  * @param {Delivery} message
  * @param {Node[]} nodes
+ * @param {Fault[]} faults
  * @returns {Call[]}
  */
-export function callsAfter(calls, message, nodes) {
+export function callsAfter(calls, message, nodes, faults) {
   const { from, to, kind } = message
-  if (from === 'client') return withRequest(calls, message, nodes).slice(-MAX_CALLS)
+  if (from === 'client') return withRequest(calls, message, nodes, faults).slice(-MAX_CALLS)
   if (to === 'client') return withResponse(calls, message, nodes)
 
   const i = calls.findLastIndex(call => !call.response && [from, to].includes(call.request.to))
@@ -86,11 +89,13 @@ export function callsAfter(calls, message, nodes) {
  * @param {Call[]} calls
  * @param {Delivery} request
  * @param {Node[]} nodes
+ * @param {Fault[]} faults
  * @returns {Call[]}
  */
-function withRequest(calls, request, nodes) {
+function withRequest(calls, request, nodes, faults) {
   const node = nodes.find(node => node.name === request.to)
-  const call = { request, cluster: node && clusterOf(node), isDone: request.late }
+  const heldUp = nodes.filter(other => isHeldUp(faults, request.to, other)).map(other => other.name)
+  const call = { request, cluster: node && clusterOf(node), heldUp, isDone: request.late }
 
   const waiting = calls.findIndex(other => !other.isDone)
   if (request.late && waiting >= 0) return calls.toSpliced(waiting, 0, { ...call, isPast: true })

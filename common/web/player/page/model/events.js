@@ -20,7 +20,7 @@
  * @typedef {{node: string, state: 'running' | 'paused' | 'dead' | 'gone', wiped?: boolean}} Process
  * @typedef {{node: string, elapsed: number, timeout: number}} Timer
  * @typedef {{line: string, done?: boolean, answer?: string}} Command
- * @typedef {{node: string, pairs: {key: string, value: string}[] | null, more?: boolean}} Store
+ * @typedef {{node: string, pairs: {key: string, value: string}[] | null, more?: boolean, absent?: string[]}} Store
  * @typedef {{from: string, to: string, kind: string, delay?: number}} Fault
  */
 

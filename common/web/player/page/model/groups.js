@@ -64,3 +64,15 @@ export function faultyLinks({ nodes, faults }) {
     return areApart(groups, from, to) || (mutual && from > to) ? [] : { from, to, text, mutual }
   })
 }
+
+/**
+ * isHeldUp reports whether messages from a sender to a node are neither lost nor handled immediately, because the link
+ * is slow or stalled, or the node is paused.
+ * @param {import('./events.js').Fault[]} faults
+ * @param {string} sender
+ * @param {{name: string, state: string}} node
+ */
+export function isHeldUp(faults, sender, { name, state }) {
+  const kinds = faults.filter(({ from, to }) => from === sender && to === name).map(fault => fault.kind)
+  return !kinds.includes('cut') && (kinds.length > 0 || state === 'paused')
+}

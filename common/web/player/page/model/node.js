@@ -105,13 +105,38 @@ export const replacedIn = ({ voters = [], next = [] }) =>
   voters.filter(id => !next.includes(id) && next.some(other => nameOf(other) === nameOf(id)))
 
 /**
+ * bestInformed returns the node whose configuration counts as the latest.
+ * @param {Node[]} nodes
+ */
+const bestInformed = nodes => leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
+
+/**
+ * isOutsider reports whether the latest configuration leaves a node out, whatever the node itself believes.
+ * @param {Node} node
+ * @param {Node[]} nodes
+ */
+export function isOutsider(node, nodes) {
+  const latest = bestInformed(nodes.filter(other => !node.cluster || other.cluster === node.cluster))
+  const isInformed = latest.config_index >= node.config_index // a deposed leader may not have heard of a new member
+  return node.traced && latest.traced && isInformed && membershipOf(node.id, latest) === 'non-member'
+}
+
+/**
+ * missedRemoval reports whether a node has been removed, but still finds itself in its own configuration. The leader
+ * stops sending to a node as soon as it appends the configuration that leaves it out.
+ * @param {Node} node
+ * @param {Node[]} nodes
+ */
+export const missedRemoval = (node, nodes) => isOutsider(node, nodes) && membershipOf(node.id, node) !== 'non-member'
+
+/**
  * namesakeOf returns the ID of the member that had a node's name before the node lost its disk, for as long as the
  * latest configuration lists it as a voter.
  * @param {Node} node
  * @param {Node[]} nodes
  */
 export function namesakeOf({ id, name, traced }, nodes) {
-  const { voters } = leaderOf(nodes) ?? nodes.toSorted((a, b) => b.config_index - a.config_index)[0]
+  const { voters } = bestInformed(nodes)
   return traced ? voters.find(voter => nameOf(voter) === name && voter !== id) : undefined
 }
 

@@ -442,9 +442,9 @@ export class Recording {
 
     const isInSteps = [message.from, message.to].every(id => id !== 'client') && this.#node(message.from)?.traced
     const isBackground = message.quiet || isInSteps || this.#isRepeat(message)
-    const { calls: earlierCalls = [], nodes, hasGaps } = this.timeline.last
+    const { calls: earlierCalls = [], nodes, faults, hasGaps } = this.timeline.last
     // A busy cluster's recording misses some writes, so its reads can't be judged by the earlier calls.
-    const calls = callsAfter(hasGaps ? earlierCalls.slice(-1) : earlierCalls, message, nodes)
+    const calls = callsAfter(hasGaps ? earlierCalls.slice(-1) : earlierCalls, message, nodes, faults)
     if (!flight && isBackground) {
       if (!message.quiet && !isInSteps) this.timeline.add({ calls })
       Object.assign(remember(this.#background, linkOf(message), { sent: 0 }), message)

@@ -3,8 +3,9 @@
 /** @import { Node } from './node.js' */
 /** @import { Scene } from './scene.js' */
 /** @import { Moment } from './timeline.js' */
-import { isWrite, writesTo } from './calls.js'
+import { isWrite, outcomeOf, writesTo } from './calls.js'
 import { fieldsOf } from './events.js'
+import { isHeldUp } from './groups.js'
 import { isRejection } from './messages.js'
 
 /** @param {Node[]} nodes */
@@ -30,7 +31,8 @@ export const savedPuts = ({ store, log, applied_index: applied }) =>
  */
 export function reports(node, key) {
   if (!node.store) return false
-  return !node.store.more || valueOf(node, key) !== undefined
+  const { more, absent = [] } = node.store
+  return !more || absent.includes(key) || valueOf(node, key) !== undefined
 }
 
 /**
@@ -46,21 +48,49 @@ export function differingKeys(nodes) {
 }
 
 /**
- * divergedKeys returns the keys for which a node without a log has a wrong value that no pending write will fix. In
+ * oddKeys returns the keys for which a node without a log differs from the others and doesn't have the correct value.
+ * It leaves out a key that the leader is just writing, since the nodes can't all apply a write at the same instant. In
  * stages with a log it returns an empty list, because a node that differs is merely behind.
  * @param {Scene} scene
  * @param {Node} node
  */
-export function divergedKeys({ nodes, features, faults, flights, calls = [] }, node) {
-  const call = calls.at(-1)
+export function oddKeys({ nodes, features, calls = [] }, node) {
+  if (features.includes('log')) return []
 
-  const isWriting = call?.copies && !call.response && !call.isDone
-  const isAwaited = flights.some(({ message, lost, progress }) => message.to === node.name && !lost && progress < 1)
-  const isDelayed = node.state === 'paused' || faults.some(({ to, kind }) => to === node.name && kind !== 'cut')
-  if (features.includes('log') || isWriting || isAwaited || isDelayed) return []
+  const call = calls.at(-1)
+  const written = call && isWriting(call) ? fieldsOf(call.request).key : undefined
   return [...differingKeys(nodes)].filter(
-    key => reports(node, key) && valueOf(node, key) !== correctValue(nodes, calls, key),
+    key => key !== written && reports(node, key) && valueOf(node, key) !== correctValue(nodes, calls, key),
   )
+}
+
+/** @param {Call} [call] */
+const isWriting = call => call?.copies && !call.response && !call.isDone
+
+/**
+ * divergedKeys returns those of a node's odd keys that no pending write will fix.
+ * @param {Scene} scene
+ * @param {Node} node
+ */
+export function divergedKeys(scene, node) {
+  const { flights, calls = [] } = scene
+
+  const isAwaited = flights.some(({ message, lost, progress }) => message.to === node.name && !lost && progress < 1)
+  if (isWriting(calls.at(-1)) || isAwaited) return []
+  return oddKeys(scene, node).filter(key => !mayStillArrive(scene, node, key))
+}
+
+/**
+ * mayStillArrive reports whether a pause or a slow link may be keeping the latest write to a key from a node. A fault
+ * that began after the write can't be the reason, but if we didn't see the write, we can't rule that out.
+ * @param {Scene} scene
+ * @param {Node} node
+ * @param {string} key
+ */
+function mayStillArrive({ nodes, faults, calls = [] }, node, key) {
+  const write = writesTo(calls, key).findLast(call => outcomeOf(call) !== 'refused')
+  if (!write) return nodes.some(sender => isHeldUp(faults, sender.name, node))
+  return write.heldUp?.includes(node.name) && isHeldUp(faults, write.request.to, node)
 }
 
 /**

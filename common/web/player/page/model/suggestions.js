@@ -2,7 +2,7 @@
 /** @import { Cluster } from './events.js' */
 /** @import { Node } from './node.js' */
 /** @import { Moment } from './timeline.js' */
-import { leaderOf } from './node.js'
+import { isOutsider, leaderOf } from './node.js'
 
 /**
  * suggestions returns the commands to offer for a subject: a node, a link such as n1>n2, the partition or the cluster.
@@ -44,7 +44,8 @@ function nodeLines(node, nodes) {
   // Offer a partition just below the node's row, provided that it leaves at least two nodes on each side.
   const above = nodes.slice(0, nodes.indexOf(node) + 1).map(node => node.name)
   const partition = above.length > 1 && above.length < nodes.length - 1 ? [`partition ${above.join()}`] : []
-  const lines = ['kill', 'pause', 'isolate', 'lead', 'transfer', 'snapshot', 'remove'].map(verb => `${verb} ${name}`)
+  const forMembers = isOutsider(node, nodes) ? [] : ['lead', 'transfer', 'snapshot', 'remove']
+  const lines = ['kill', 'pause', 'isolate', ...forMembers].map(verb => `${verb} ${name}`)
   return [...lines, ...partition]
 }
 

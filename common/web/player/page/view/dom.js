@@ -32,6 +32,15 @@ export const classes = flags =>
  */
 export const isModified = event => event.altKey || event.ctrlKey || event.metaKey
 
+/**
+ * once returns a click handler that ignores the second click of a double click. It's for a button that the first click
+ * replaces with another one.
+ * @param {() => unknown} action
+ */
+export const once = action => (/** @type {MouseEvent} */ event) => {
+  if (event.detail <= 1) action()
+}
+
 /** @type {WeakMap<Node, Tag>} */
 const rendered = new WeakMap()
 

@@ -4,7 +4,7 @@
 /** @import { Sheet } from './sheet.js' */
 import { fieldsOf } from '../model/events.js'
 import { entryAt } from '../model/node.js'
-import { differingKeys, divergedKeys, keysOf, reports, savedPuts, valueOf } from '../model/stores.js'
+import { differingKeys, divergedKeys, keysOf, oddKeys, reports, savedPuts, valueOf } from '../model/stores.js'
 import { entries } from '../model/words.js'
 import { cellView } from './cells.js'
 import { isInteresting, LOSS_GAP, widthOf, wordsOf } from './columns.js'
@@ -108,9 +108,15 @@ function hasChanged({ frame }, node, key) {
   return earlier && reports(earlier, key) && valueOf(earlier, key) !== valueOf(node, key)
 }
 
+/** A key and its value fit in a cell of the usual width if they have at most this many characters together. */
+const SHORT_PAIR = 6
+
+/** @param {Node} node */
+const hasLongPair = node => node.store?.pairs?.some(({ key, value }) => key.length + value.length > SHORT_PAIR)
+
 /**
- * storeView draws a node's store. If the keys might not all fit, those that change in this frame come first, followed
- * by the key that the client asked for and the keys on which the nodes disagree.
+ * storeView draws a node's store. If the keys might not all fit, its marked keys come first, followed by those that
+ * change in this frame, the key that the client asked for and the keys on which the nodes disagree.
  * @param {Sheet} sheet
  * @param {Node} node
  */
@@ -119,7 +125,10 @@ export function storeView({ scene, options, hasLogs }, node) {
   const call = scene.calls?.at(-1)
   const asked = all.filter(key => call && key === fieldsOf(call.request).key)
   const changed = all.filter(key => scene.nodes.some(other => hasChanged(scene, other, key)))
-  const keys = hasLogs || all.length > 3 ? new Set([...changed, ...asked, ...differingKeys(scene.nodes), ...all]) : all
+  const odd = oddKeys(scene, node)
+  const notable = [...odd, ...changed, ...asked, ...differingKeys(scene.nodes)]
+  const mightNotFit = hasLogs || all.length > 3 || (all.length > 1 && scene.nodes.some(hasLongPair))
+  const keys = mightNotFit ? new Set([...notable, ...all]) : all
 
   const diverged = divergedKeys(scene, node)
   const staleValue = call?.missed && call.response?.from === node.name && fieldsOf(call.response).value
@@ -128,11 +137,12 @@ export function storeView({ scene, options, hasLogs }, node) {
     const value = valueOf(node, key)
     const isAsked = asked.includes(key)
     const wrong = diverged.includes(key) || (isAsked && (value ?? '') === staleValue)
-    if (!reports(node, key) || (value === undefined && !wrong)) return []
+    const differs = !wrong && odd.includes(key) // a write that is under way may still fix it
+    if (!reports(node, key) || (value === undefined && !wrong && !differs)) return []
 
     const fresh = hasChanged(scene, node, key)
     const content = value === undefined ? `no ${key}` : [`${key} = `, h('span', { 'data-key': key }, value)]
-    return h('span.pair', { class: classes({ wrong, fresh }) }, wrong && '✗ ', content)
+    return h('span.pair', { class: classes({ wrong, differs, fresh }) }, wrong && '✗ ', differs && '≠ ', content)
   })
 
   // The plain view hides the log, so show saved writes here instead.

@@ -3,7 +3,7 @@
 /** @import { View } from '../model/recording.js' */
 /** @import { Player } from '../player.js' */
 import { suggestions } from '../model/suggestions.js'
-import { classes, h } from './dom.js'
+import { classes, h, once } from './dom.js'
 
 const SHOWN_ANSWERS = 50
 
@@ -12,7 +12,7 @@ export function suggestionsView(player, subject) {
   // Commands always run against the cluster's current state, even if an earlier moment is shown.
   const { cluster, timeline } = player.recording
   return suggestions(cluster, timeline.last, subject).map(line =>
-    h('button.button.command', { 'data-line': line, translate: 'no', onclick: () => player.run(line) }, line),
+    h('button.button.command', { 'data-line': line, translate: 'no', onclick: once(() => player.run(line)) }, line),
   )
 }
 
@@ -79,7 +79,7 @@ function answersView(commands) {
     h(
       'summary',
       { 'aria-live': 'polite' },
-      last ? [h('span', {}, `${last.line}: `), h('b', {}, last.done ? last.answer : '…')] : 'answers',
+      h('span', {}, last ? [`${last.line}: `, h('b', {}, last.done ? last.answer : '…')] : 'answers'),
     ),
     h(
       'div.popup.card',

@@ -5,9 +5,9 @@
 import { fieldsOf } from '../model/events.js'
 import { faultyLinks } from '../model/groups.js'
 import { isRejection, plainLabelOf } from '../model/messages.js'
-import { isDown, leaderOf, roleOf } from '../model/node.js'
+import { isDown, leaderOf, missedRemoval, roleOf } from '../model/node.js'
 import { describeOutcome, progressOn, remarkOn, saidBy, speechOf } from '../model/speech.js'
-import { classes, h } from './dom.js'
+import { classes, h, once } from './dom.js'
 import { logView, lossesView, storeView } from './log.js'
 import { spellRole, termClass } from './parts.js'
 
@@ -45,9 +45,10 @@ function discView({ scene, options, hasLogs }, node, role) {
   const isSelected = selection?.node === node.name
   const sign = { leader: '★', dead: '✕' }[role] ?? ''
   const broken = scene.violations?.['Election Safety']?.nodes.includes(node.name) && role === 'leader'
+  const removed = missedRemoval(node, scene.nodes)
 
   const attributes = {
-    class: `${role} ${termClass(node.term)} ${classes({ broken })}`,
+    class: `${role} ${termClass(node.term)} ${classes({ broken, removed })}`,
     'data-node': node.name,
     'data-role': node.state === 'running' ? node.role : role,
     'data-term': node.term,
@@ -91,6 +92,7 @@ function wordsView({ scene, options, calls }, node, role) {
 
   return [
     !['follower', 'running'].includes(role) && h('b', {}, spellRole(node, scene)),
+    missedRemoval(node, scene.nodes) && h('b', {}, 'removed, but doesn’t know it'),
     progress && h('b', {}, progress),
     options.remark?.(node),
     speech
@@ -113,7 +115,11 @@ function faultsView(scene, name) {
 function switchView(run, { name, state }) {
   const verb = state === 'dead' ? 'restart' : 'kill'
   const line = `${verb} ${name}`
-  return h('button.switch', { 'data-line': line, 'aria-label': line, onclick: () => run(line) }, h('span', {}, verb))
+  return h(
+    'button.switch',
+    { 'data-line': line, 'aria-label': line, onclick: once(() => run(line)) },
+    h('span', {}, verb),
+  )
 }
 
 /** @param {Sheet} sheet */

@@ -5,7 +5,7 @@
 /** @import { Scene } from '../model/scene.js' */
 /** @import { Sheet } from './sheet.js' */
 import { describeGroups } from '../model/groups.js'
-import { divergedKeys } from '../model/stores.js'
+import { divergedKeys, oddKeys } from '../model/stores.js'
 import { arcsView } from './arcs.js'
 import { classes, h } from './dom.js'
 import { indexesView, lossHeadView } from './log.js'
@@ -99,6 +99,11 @@ function legendView({ scene, marks, losses, hasLogs }) {
     ['entry broken', 'breaks a rule', marks.some(mark => mark.kind === 'broken')],
     ['entry retry', 'a retry, not applied again', logs.some(node => node.retries.length > 0)],
     ['wrong', 'diverged, and won’t be repaired', nodes.some(node => divergedKeys(scene, node).length > 0)],
+    [
+      'differs',
+      'differs from other nodes',
+      nodes.some(node => oddKeys(scene, node).length > divergedKeys(scene, node).length),
+    ],
     ['ring', 'election timer', [...(timers?.values() ?? [])].some(Boolean)],
     ['none', 't1 means term 1', hasLogs],
   ]
