@@ -24,7 +24,7 @@ const blocks = /** @type {HTMLElement[]} */ ([...document.querySelectorAll('[dat
 const experimentOf = block => JSON.parse(block.dataset.experiment ?? '')
 
 function linksView() {
-  const href = `${HOME}index.html#${toLink([...terminal.typed, ...terminal.pending])}`
+  const href = `${HOME}index.html#${toLink({ lines: [...terminal.typed, ...terminal.pending] })}`
   return [
     h('a.plain', { href, title: 'Open this experiment in the playground' }, 'Playground'),
     h('button.plain', { 'data-do': 'close', onclick: close }, 'Close'),

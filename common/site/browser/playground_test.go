@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -153,6 +154,41 @@ func TestPlayground_FailureGetsWayToStartAgain(t *testing.T) {
 	p.click(".terminal input")
 	p.press("status\r")
 	p.startAgain("The cluster wasn’t responding")
+}
+
+func TestPlayground_SlowStartIsNoHang(t *testing.T) {
+	p := openPlayground(t, "stage=0")
+
+	// Hold back the worker's program while all the intervals of the page tick a hundred times.
+	p.load(`const intervals = new Map()
+		window.setInterval = callback => intervals.set(callback, callback) && callback
+		window.clearInterval = callback => intervals.delete(callback)
+
+		const { postMessage } = Worker.prototype
+		Worker.prototype.postMessage = function (message) {
+			queueMicrotask(() => {
+				if (message.module) for (let i = 0; i < 100; i++) intervals.forEach(tick => tick())
+				postMessage.call(this, message)
+			})
+		}`)
+	p.typeLine("make run STAGE=0")
+
+	require.NotContains(t, p.screen(), "wasn’t responding")
+	require.Equal(t, "ok", p.typeLine("put x 1"))
+}
+
+func TestPlayground_ArrowDownUndoesArrowUp(t *testing.T) {
+	p := openPlayground(t, "stage=0&line=put+x+1&line=get+x")
+	p.click(".terminal input")
+	p.press("draft")
+
+	var shown []string
+	for _, key := range []string{kb.ArrowUp, kb.ArrowUp, kb.ArrowDown, kb.ArrowDown, kb.ArrowDown} {
+		p.press(key)
+		shown = append(shown, eval[string](p, `document.querySelector('.terminal input').value`))
+	}
+
+	require.Equal(t, []string{"get x", "put x 1", "get x", "draft", "draft"}, shown)
 }
 
 func TestPlayground_LongLineCanBeStopped(t *testing.T) {

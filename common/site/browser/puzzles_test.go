@@ -157,6 +157,16 @@ func TestPuzzle_NewestMessageIsFirst(t *testing.T) {
 	assert.Equal(t, "deliver n2 n1", eval[string](p, `document.querySelector('.envelope button').dataset.move`))
 }
 
+func TestPuzzle_DoubleClickIsOneMove(t *testing.T) {
+	p := openPuzzle(t, "node_votes_twice.html")
+	p.click(moveButton("timeout n1"))
+	const moves = `document.querySelectorAll('.history li').length`
+
+	p.doubleClick(".envelope [data-move^=drop]", moves+` === 2`)
+
+	require.Equal(t, 2, eval[int](p, moves))
+}
+
 func TestPuzzle_ClosedHintComesBack(t *testing.T) {
 	p := openPuzzle(t, "node_votes_twice.html")
 	p.click(".controls :last-child")

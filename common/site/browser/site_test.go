@@ -19,6 +19,7 @@ import (
 	"sync"
 	"testing"
 
+	cdppage "github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -70,6 +71,14 @@ func readScript(t *testing.T, name string) string {
 func (p *page) load(script string) {
 	p.t.Helper()
 	_, err := chromedp.Run(p.ctx, chromedp.Evaluate[bool](script+"\n;true"))
+	require.NoError(p.t, err)
+}
+
+// loadFirst runs a script in every page that the tab loads from now on, before the page's own scripts.
+func (p *page) loadFirst(script string) {
+	p.t.Helper()
+	params := cdppage.AddScriptToEvaluateOnNewDocumentParams{Source: script}
+	_, err := chromedp.Call(p.ctx, cdppage.AddScriptToEvaluateOnNewDocument, params)
 	require.NoError(p.t, err)
 }
 

@@ -80,6 +80,17 @@ func TestLayout_SevenNodesFitBothScreens(t *testing.T) {
 	}
 }
 
+func TestPage_ShowsWholeAnswerOfSeveralLines(t *testing.T) {
+	t.Parallel()
+	p := show(t, stage5, 3)
+
+	p.run("status")
+	p.wait(`document.querySelector('.answers[open] .answer:last-child')?.innerText.includes('n3')`)
+
+	p.run("put x 1")
+	p.wait(`!document.querySelector('.answers[open]')`)
+}
+
 func TestPage_KeysWorkAfterClick(t *testing.T) {
 	t.Parallel()
 	p := show(t, stage5, 5)

@@ -16,7 +16,8 @@ type tree = map[string]string
 func TestWrite_DeletesOnlyItsOwnFiles(t *testing.T) {
 	dir := t.TempDir()
 	addFiles(t, dir, tree{".git/HEAD": "main"})
-	require.NoError(t, siteOf(tree{"index.html": "1", "a/b/old.html": "1", "c/old.html": "1", "edited": "1"}).Write(dir))
+	earlier := siteOf(tree{"index.html": "1", "a/b/old.html": "1", "c/old.html": "1", "edited": "1"})
+	require.NoError(t, earlier.Write(dir))
 	addFiles(t, dir, tree{"CNAME": "mine", "c/notes.txt": "mine", "edited": "mine"})
 
 	require.NoError(t, siteOf(tree{"index.html": "2"}).Write(dir))

@@ -20,6 +20,7 @@ import { commandOf } from './lines.js'
 
 /**
  * Seconds of silence after which the worker is considered hung. A healthy lab reports several times per virtual second.
+ * The count begins with its first report, because on a busy machine the browser can take any time to start the program.
  */
 const SILENCE = 20
 
@@ -82,7 +83,9 @@ export class Cluster {
    * @param {string} line
    */
   run(line) {
-    return this.#ask(line)
+    const settled = this.#ask(line)
+    if (!this.#stopped.signal.aborted) this.#watch()
+    return settled
   }
 
   /** @param {string} reason the error message for pending and future calls to start and run */
@@ -99,7 +102,6 @@ export class Cluster {
       this.#stopped.signal.throwIfAborted()
       this.#waiting = { resolve, reject }
       this.#worker?.postMessage(message)
-      this.#watch()
     })
   }
 

@@ -32,24 +32,43 @@ export function countSetUp(lines) {
 }
 
 /**
- * toLink encodes commands as a URL fragment, such as "stage=5&line=put+x+1".
- * @param {string[]} lines the first one starts a lab
+ * A Run is everything that determines what a cluster does.
+ * @typedef {object} Run
+ * @property {string[]} lines the first one starts a lab
+ * @property {number[]} [pauses] for each line, the number of idle steps that the cluster took before it
  */
-export function toLink([first = '', ...rest]) {
-  const { stage = '', bug } = labOf(first) ?? {}
+
+/**
+ * toLink encodes a run as a URL fragment, such as "stage=5&line=put+x+1&idle=12&line=get+x".
+ * @param {Run} run
+ */
+export function toLink({ lines, pauses = [] }) {
+  const { stage = '', bug } = labOf(lines[0] ?? '') ?? {}
   const link = new URLSearchParams(bug ? { stage, bug } : { stage })
-  for (const line of rest) link.append('line', line)
+  for (let i = 1; i < lines.length; i++) {
+    if (pauses[i] > 0) link.append('idle', String(pauses[i]))
+    link.append('line', lines[i])
+  }
   return link.toString()
 }
 
 /**
  * fromLink is the inverse of toLink. It returns undefined if the fragment doesn't describe a lab.
  * @param {string} text
+ * @returns {Run | undefined}
  */
 export function fromLink(text) {
   const link = new URLSearchParams(text)
   const first = commandOf({ stage: link.get('stage'), bug: link.get('bug') })
-  return labOf(first) && [first, ...link.getAll('line')]
+  if (!labOf(first)) return undefined
+
+  const lines = [first]
+  const pauses = []
+  for (const [name, value] of link) {
+    if (name === 'idle') pauses[lines.length] = Number(value)
+    if (name === 'line') lines.push(value)
+  }
+  return { lines, pauses }
 }
 
 /**

@@ -15,6 +15,7 @@ import { terminalView } from './view.js'
  * @typedef {object} Experiment
  * @property {string[]} [earlier] commands from earlier experiments that this one builds on; the first starts a lab
  * @property {string[]} lines
+ * @property {number[]} [pauses] for each line of a run in the playground, the idle steps to take before it
  * @property {boolean} [plain] whether to hide the logs and rules in the live view
  *
  * @typedef {object} Entry a command on the screen, with its output
@@ -44,8 +45,12 @@ export class Terminal {
   pending = []
   /** Every command that this cluster has run, beginning with its "make run". @type {string[]} */
   typed = []
-  /** A progress message, shown while a stage is loading or starting. */
+  /** The number of idle steps before each of those commands, and before the next one. @type {number[]} */
+  pauses = []
+  /** A progress message, shown while a stage is loading or starting, or a pause is being replayed. */
   progress = ''
+  /** What the reader had typed at the prompt before pressing ArrowUp. */
+  draft = ''
   /** The reason why the cluster stopped, if any. */
   failure = ''
 
@@ -132,7 +137,7 @@ export class Terminal {
    * @param {Experiment} experiment
    */
   begin(experiment = this.#experiment) {
-    const { earlier = [], lines, plain = false } = experiment
+    const { earlier = [], lines, pauses = [], plain = false } = experiment
     const continues = this.continues(experiment)
     if (continues) this.#skipSetUp()
     else this.stop()
@@ -145,7 +150,10 @@ export class Terminal {
     const count = this.waits ? countSetUp(lines) : lines.length
     const atOnce = [...(continues ? [] : earlier), ...lines.slice(0, count)]
     this.pending = lines.slice(count)
-    for (const line of atOnce) this.#enqueue(() => this.#show(line, this.waits))
+    for (const [i, line] of atOnce.entries()) {
+      if (pauses[i] > 0) this.#enqueue(() => this.#replayPause(pauses[i]))
+      this.#enqueue(() => this.#show(line, this.waits))
+    }
     if (atOnce.length === 0) this.#next()
   }
 
@@ -174,10 +182,30 @@ export class Terminal {
     const cluster = this.#cluster
     if (!cluster || this.isBusy || this.player.playback.nextFrame) return
 
-    this.#queue = cluster.run('').catch(error => {
+    this.#queue = this.#idleStep(cluster).catch(error => {
       if (cluster === this.#cluster) this.stop(error.message)
     })
     await this.#queue
+  }
+
+  /**
+   * #idleStep lets the cluster run by itself for a moment, and adds that to the pause before the next command.
+   * @param {Cluster} cluster
+   */
+  #idleStep(cluster) {
+    const next = this.typed.length
+    this.pauses[next] = (this.pauses[next] ?? 0) + 1
+    return cluster.run('')
+  }
+
+  /** @param {number} steps */
+  async #replayPause(steps) {
+    const cluster = this.#cluster
+    for (let i = 0; cluster && i < steps; i++) {
+      this.progress = `Replaying a pause: ${Math.round((100 * i) / steps)}%`
+      await this.#idleStep(cluster)
+    }
+    this.progress = ''
   }
 
   /**
@@ -185,12 +213,13 @@ export class Terminal {
    * finished.
    */
   stop(failure = '') {
-    if (!this.waits && this.typed.length > 0) this.#experiment = { lines: this.typed }
+    if (!this.waits && this.typed.length > 0) this.#experiment = { lines: this.typed, pauses: this.pauses }
 
     this.#tasks.clear()
     this.#cluster?.stop(failure)
     this.#cluster = undefined
     this.typed = []
+    this.pauses = []
     this.progress = ''
     this.failure = failure
 
@@ -253,6 +282,7 @@ export class Terminal {
     if (lab && (await isBuilt(lab))) {
       await this.#start(lab)
       this.typed = [commandOf(lab)]
+      this.pauses = []
     } else if (line.startsWith('make ')) {
       const refusal = `${line} needs a terminal; the browser supports only make run, and only the bugs from the chapters`
       if (!this.#cluster) throw new Error(refusal)

@@ -139,10 +139,14 @@ function promptView(terminal) {
 
   /** @param {KeyboardEvent & {target: HTMLInputElement}} event */
   const onkeydown = event => {
-    if (event.key !== 'ArrowUp' || isModified(event)) return
+    const step = { ArrowUp: 1, ArrowDown: -1 }[event.key]
+    if (!step || isModified(event)) return
     event.preventDefault()
+
     const earlier = [...new Set(terminal.typed.toReversed())]
-    event.target.value = earlier[earlier.indexOf(event.target.value) + 1] ?? event.target.value
+    const shown = earlier.indexOf(event.target.value)
+    if (shown < 0) terminal.draft = event.target.value
+    event.target.value = [terminal.draft, ...earlier][1 + shown + step] ?? event.target.value
   }
 
   const run = (/** @type {string} */ line) => terminal.type(line)

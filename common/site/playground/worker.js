@@ -18,6 +18,17 @@
     return bytes.length
   }
 
+  // A link must replay the same run, so the program may depend on nothing but its commands. Go's runtime takes the
+  // order of goroutines, of select cases and of maps from its random numbers and from the real clock, so it gets the
+  // same numbers every time, and a clock that stands still. The lab only needs virtual time.
+  let random = 1
+  const nextByte = () => (random = (random * 48271) % 2147483647) % 256 // the minimal standard generator, MINSTD
+  Object.assign(crypto, { getRandomValues: (/** @type {Uint8Array} */ bytes) => bytes.set(bytes.map(nextByte)) })
+  Object.assign(globalThis, { setTimeout: () => 0 })
+  performance.now = () => 0
+  Date.now = () => Date.UTC(2000, 0)
+  Date.prototype.getTimezoneOffset = () => 0
+
   onmessage = async ({ data: { module, name } }) => {
     const go = new Go()
     go.argv = ['memlab', name]

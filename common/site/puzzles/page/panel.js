@@ -2,7 +2,7 @@
 /** @import { Game } from './game.js' */
 /** @import { Message, Replay, MoveResult } from './outcome.js' */
 import { range } from '../../../web/player/page/model/lists.js'
-import { classes, h } from '../../../web/player/page/view/dom.js'
+import { classes, h, once } from '../../../web/player/page/view/dom.js'
 import { countMoves, lastBoard, messagesOf, verbOf } from './outcome.js'
 import { bestOf, rate } from './progress.js'
 import { contentOf, detailOf, nameMove, tellCommitted, tellEffect, tellMove } from './words.js'
@@ -103,7 +103,7 @@ function messageView(game, message) {
     const name = `${label} from ${message.from} to ${message.to}: ${contentOf(message)}`
     return h(
       'button.button',
-      { 'data-move': move.text, 'aria-label': name, onclick: () => game.make(move.text) },
+      { 'data-move': move.text, 'aria-label': name, onclick: once(() => game.make(move.text)) },
       label,
     )
   })
