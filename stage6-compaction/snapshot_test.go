@@ -27,7 +27,9 @@ func TestSnapshotCommand_RemovesDeletedValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var disk atomic.Value // the nodes share one
 		m := labtest.Machine(t, func(h *host.Host, args []string) int {
-			disk.Store(h.Files)
+			if args[0] == "node" {
+				disk.Store(h.Files)
+			}
 			return run(h, args)
 		})
 		l := labtest.Start(t, lab.Options{Stage: stage, Machine: m, Nodes: 3})
