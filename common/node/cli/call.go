@@ -167,7 +167,7 @@ func (c *Call) badValue(name, value string, err error) error {
 
 // setting cleans up a flag's value or an environment variable, which may have been read from a file that was saved on
 // Windows.
-func setting(s string) string { return strings.TrimRight(string(textfile.Decode([]byte(s))), "\n") }
+func setting(s string) string { return strings.TrimSpace(string(textfile.Decode([]byte(s)))) }
 
 // kind returns the placeholder for a flag's value in the help, such as "file".
 func kind(f *flag.Flag) string {

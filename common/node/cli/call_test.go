@@ -61,7 +61,7 @@ func TestParse_ExpandsHomeInPaths(t *testing.T) {
 }
 
 func TestParse_AcceptsSettingsFromWindowsFiles(t *testing.T) {
-	env := map[string]string{"SERVERS": "\ufeffa:1,b:1\r", "RAFT_CLUSTER_ID": "c\r"}
+	env := map[string]string{"SERVERS": "\ufeffa:1,b:1 \r", "RAFT_CLUSTER_ID": "c\r"}
 	for _, args := range [][]string{nil, {"-servers", env["SERVERS"], "-cluster-id", env["RAFT_CLUSTER_ID"]}} {
 		h := &host.Host{Getenv: func(name string) string { return env[name] }}
 		c := NewClient(&Call{Host: h, Flags: new(flag.FlagSet), words: args}, "", 0)

@@ -65,8 +65,10 @@ func (c *Client) PrintResponse(line []byte) error {
 		return err
 	}
 
-	data, notes := []string{plainJSON(line)}, []string(nil)
-	if !c.JSON {
+	var data, notes []string
+	if c.JSON {
+		data = []string{plainJSON(line)}
+	} else {
 		data, notes = r.describe(c.Command.Name)
 	}
 
