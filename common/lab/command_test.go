@@ -103,7 +103,7 @@ func TestCommand_ExplainsWrongUse(t *testing.T) {
 		message string
 		status  int
 	}{
-		{"-frob", `lab has no flag "-frob"; -h lists its flags`, 2},
+		{"-frob", `argument "-frob" isn't a flag of lab; -h lists its flags`, 2},
 		{"put x 1", `unexpected argument "put": lab takes only flags`, 2},
 		{"-record lab.go", `-record "lab.go": path exists and is not an .html file; ` +
 			"choose a name such as session.html", 2},
