@@ -36,6 +36,10 @@ func TestStatic_BookHasEveryPage(t *testing.T) {
 	require.NoError(t, err)
 
 	for _, file := range files {
+		if strings.Contains(file, "/testdata/") {
+			continue // the site leaves out the tests, so it doesn't need the notes on their data
+		}
+
 		text, err := os.ReadFile(filepath.Join(w.Root, file))
 		require.NoError(t, err)
 		html := string(site[pageOf(file)])
