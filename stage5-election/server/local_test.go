@@ -35,7 +35,7 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 		require.Equal(t, []string{
 			"1@1 no-op",
 			"2@1 put x 1",
-			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`3@1 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"...`,
 			`4@1 delete "x\n"`,
 		}, entries)
 		require.False(t, more, "no entries may be left out")

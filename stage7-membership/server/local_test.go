@@ -32,7 +32,7 @@ func TestLog_DescribesLastEntries(t *testing.T) {
 			"1@1 members n1 n2 n3",
 			"2@2 no-op",
 			"3@2 put x 1",
-			`4@2 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"`,
+			`4@2 cas "a key" "" "` + strings.Repeat("é", trace.MaxShown) + `"...`,
 			`5@2 delete "x\n"`,
 		}, entries)
 		require.False(t, more, "no entries may be left out")
