@@ -7,14 +7,12 @@ import (
 	"fmt"
 	"maps"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
-	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/members"
 )
 
@@ -41,30 +39,6 @@ type config struct {
 func (c config) member(id string) members.Member {
 	m, _ := members.Find(c.members, id)
 	return m
-}
-
-// owner returns a string that identifies this node and its cluster. It is stored in the log to prevent other nodes from
-// using it.
-func (c config) owner() string { return fmt.Sprint(c.id, " of ", c.members) }
-
-// checkOwner returns an error unless found, the owner recorded in the log, matches this node.
-func (c config) checkOwner(found string) error {
-	id, list, _ := strings.Cut(found, " of ")
-	switch {
-	case found == "": // every log is created with an owner
-		return fmt.Errorf("%s: the log is damaged, so acknowledged data may be lost; %s", c.data, lostLogAdvice)
-	case id != c.id:
-		return files.OwnerError(c.data, id, c.id)
-	case found != c.owner():
-		return fmt.Errorf("%s: %w; the log was created with -cluster %s", c.data, files.ErrOtherMembers, asFlag(list))
-	}
-	return nil
-}
-
-// asFlag converts a log's member list, such as [{n1 PEER CLIENT} {n2 PEER CLIENT}], to the syntax of -cluster.
-func asFlag(list string) string {
-	member := regexp.MustCompile(`\[?{(\S+) (\S+) (\S+)}]?`)
-	return strings.ReplaceAll(member.ReplaceAllString(list, "$1=$2/$3"), " ", ",")
 }
 
 var (

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -40,8 +41,8 @@ func (l *Lab) wipe(n *node) error {
 	return nil
 }
 
-// nodeFiles matches the names of the files that a stage's node creates in its data directory.
-var nodeFiles = []string{
+// stageFiles matches the names of the files that a stage's node creates in its data directory.
+var stageFiles = []string{
 	string(files.StageLog),
 	string(files.StageLog) + ".new",
 	string(files.StageLog) + ".violation-*",
@@ -49,26 +50,25 @@ var nodeFiles = []string{
 	string(files.ReceivedSnapshot),
 }
 
-// removeNodeFiles deletes the files that a node has created in dir. If there are others, it deletes nothing, because
-// they may be the data of a program that we don't know, which wouldn't be wiped. It ignores hidden files, such as
-// .DS_Store.
-func removeNodeFiles(dir string) error {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
+// engineDirs lists the directories that the etcd-raft engine creates in its data directory. They hold a stage's files,
+// or the files of etcd's write-ahead log, which segmentFiles matches.
+var (
+	engineDirs   = []string{engineLog, engineLog + ".tmp", engineLog + "/import"}
+	segmentFiles = []string{segment, segment + ".broken", segment + ".imported", "[01].tmp"}
+)
 
-	var paths []string
-	for _, entry := range entries {
-		path := filepath.Join(dir, entry.Name())
-		switch {
-		case strings.HasPrefix(entry.Name(), "."):
-		case isNodeFile(entry):
-			paths = append(paths, path)
-		default:
-			return fmt.Errorf("nothing was deleted, because %s isn't one of a stage's files; move it elsewhere first",
-				grammar.Quote(path))
-		}
+const (
+	engineLog = string(files.EtcdRaftLog)
+	segment   = "????????????????-????????????????.wal"
+)
+
+// removeNodeFiles deletes the files that a node has created in dir. If there are others, it deletes nothing, because
+// they may be the data of a program that we don't know, which wouldn't be wiped. It ignores hidden files in dir itself,
+// such as .DS_Store.
+func removeNodeFiles(dir string) error {
+	paths, err := findNodeFiles(dir, "")
+	if err != nil {
+		return err
 	}
 
 	for _, path := range paths {
@@ -79,10 +79,39 @@ func removeNodeFiles(dir string) error {
 	return nil
 }
 
-func isNodeFile(entry fs.DirEntry) bool {
+// findNodeFiles returns the paths of everything in the given subdirectory of dir, with each directory after its files.
+func findNodeFiles(dir, subdirectory string) (paths []string, err error) {
+	entries, err := os.ReadDir(filepath.Join(dir, subdirectory))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+
+	for _, entry := range entries {
+		name := path.Join(subdirectory, entry.Name())
+		switch {
+		case strings.HasPrefix(name, "."):
+			continue
+		case entry.IsDir() && slices.Contains(engineDirs, name):
+			inside, err := findNodeFiles(dir, name)
+			if err != nil {
+				return nil, err
+			}
+			paths = append(paths, inside...)
+		case isFileNamed(entry, stageFiles):
+		case isFileNamed(entry, segmentFiles) && subdirectory != "":
+		default:
+			return nil, fmt.Errorf("nothing was deleted, because %s isn't one of a node's files; "+
+				"move it elsewhere first", grammar.Quote(filepath.Join(dir, name)))
+		}
+		paths = append(paths, filepath.Join(dir, name))
+	}
+	return paths, nil
+}
+
+func isFileNamed(entry fs.DirEntry, patterns []string) bool {
 	matches := func(pattern string) bool {
 		ok, _ := filepath.Match(pattern, entry.Name()) // the patterns are valid
 		return ok
 	}
-	return entry.Type().IsRegular() && slices.ContainsFunc(nodeFiles, matches)
+	return entry.Type().IsRegular() && slices.ContainsFunc(patterns, matches)
 }
