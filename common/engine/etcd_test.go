@@ -29,7 +29,11 @@ import (
 
 // connect starts an in-process engine backed by the given etcd members.
 func connect(t *testing.T, etcd etcdMembers) *etcdCluster {
-	e, err := startEtcd(config{etcd: strings.Split(etcd.addrs(), ","), logf: t.Logf})
+	return connectTo(t, strings.Split(etcd.addrs(), ",")...)
+}
+
+func connectTo(t *testing.T, addrs ...string) *etcdCluster {
+	e, err := startEtcd(config{etcd: addrs, logf: t.Logf})
 	require.NoError(t, err)
 	t.Cleanup(e.close)
 	return e.(*etcdCluster)

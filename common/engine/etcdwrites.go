@@ -2,14 +2,12 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/maphash"
 	"math/rand/v2"
 	"strconv"
 
-	jsonv2 "github.com/go-json-experiment/json"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -20,7 +18,7 @@ import (
 // Sessions work as in stage 5's kv/session.go. Each is stored in etcd as a set of keys that share a lease:
 //
 //	session/ID      the "done" value: the client is no longer waiting for writes below this sequence number
-//	session/ID/SEQ  the saved response to a write
+//	session/ID/SEQ  the saved response to a write; see savedResponse
 const (
 	// sessionTime is the lifetime of a session, in seconds. Once it expires, the client opens a new one.
 	sessionTime = 3600
@@ -109,6 +107,8 @@ type transaction struct {
 	conditions []clientv3.Cmp
 	writes     []clientv3.Op
 	response   api.Response
+
+	valueRevision int64 // if not 0, response is a saved one that still lacks its value; see savedResponse
 }
 
 // prepare reads the current state and builds the transaction for a write. The response's Index is set to the revision
@@ -135,6 +135,9 @@ func (e *etcdCluster) prepare(ctx context.Context, r api.Request) (t transaction
 	default:
 		err = t.executeOnce(r, current, session[0], earlier)
 	}
+	if t.valueRevision != 0 {
+		t.response, err = e.restoreValue(ctx, r, t, current, earlier[0].ModRevision)
+	}
 
 	t.response.Index = uint64(found.Header.Revision)
 	return t, err
@@ -150,6 +153,12 @@ func (t *transaction) execute(r api.Request, current []*mvccpb.KeyValue) {
 			revision = current[0].ModRevision
 		}
 		t.require(clientv3.ModRevision(key), "=", revision)
+	}
+
+	usesValue := r.Op == api.CAS || r.Op == api.Append
+	if refusal := checkStoredValue(current); usesValue && refusal != nil {
+		t.response = api.Response{Error: refusal}
+		return
 	}
 
 	store := storeOf(current)
@@ -172,8 +181,8 @@ func (t *transaction) executeOnce(
 	r api.Request, current []*mvccpb.KeyValue, session *mvccpb.KeyValue, earlier []*mvccpb.KeyValue,
 ) error {
 	done, err := strconv.ParseUint(string(session.Value), 10, 64)
-	if err != nil {
-		return err
+	if err != nil { // its message would quote the value
+		return fmt.Errorf("another program has overwritten %s; %w", session.Key, errUnknown)
 	}
 	lease := clientv3.WithLease(clientv3.LeaseID(session.Lease))
 	if r.Done > done {
@@ -183,10 +192,10 @@ func (t *transaction) executeOnce(
 
 	switch {
 	case len(earlier) > 0:
-		if jsonv2.Unmarshal(earlier[0].Value, &t.response, jsonv2.RejectUnknownMembers(true)) != nil {
-			return fmt.Errorf("a newer version may have saved the response, so upgrade this node; %w", errUnknown)
-		}
-		return nil
+		saved, err := decodeSavedResponse(earlier[0].Value)
+		t.response = saved.Response
+		t.valueRevision = saved.ValueRevision
+		return err
 	case r.Seq < done:
 		t.response.Error = api.Errorf(api.SessionExpired,
 			"the client is no longer waiting for write %d of session %d; this attempt wasn't applied", r.Seq, r.Session)
@@ -205,7 +214,7 @@ func (t *transaction) executeOnce(
 	t.require(clientv3.CreateRevision(responseKey(r.Session, r.Seq)), "=", 0)
 	t.execute(r, current)
 
-	kept, err := json.Marshal(t.response)
+	kept, err := encodeSavedResponse(t.response, current)
 	t.writes = append(t.writes, clientv3.OpPut(responseKey(r.Session, r.Seq), string(kept), lease))
 	return err
 }
