@@ -169,7 +169,7 @@ func (s *script) sendCommitted() {
 
 // sendSnapshot sends a snapshot that ends at index, in two chunks.
 func (s *script) sendSnapshot(index raft.Index) {
-	data := s.storeAt(index).Freeze().Encode()
+	data := encode(s.storeAt(index).Freeze())
 	for offset, chunk := range [][]byte{data[:1], data[1:]} {
 		s.from("n2", raft.Message{InstallSnapshot: &raft.InstallSnapshot{
 			LastIncludedIndex: index, LastIncludedTerm: s.termAt(index),
@@ -350,4 +350,13 @@ func (s *script) readLog() storage.State {
 	_, saved, err := storage.Open(disk, "data", members.Fingerprint(s.members), "n1")
 	require.NoError(s.t, err, "n1 must be able to start from its log")
 	return saved
+}
+
+// encode returns a snapshot's data.
+func encode(s *kv.Snapshot) []byte {
+	var data bytes.Buffer
+	if err := s.Encode(&data); err != nil {
+		panic(err)
+	}
+	return data.Bytes()
 }

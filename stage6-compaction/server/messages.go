@@ -39,13 +39,23 @@ var sameBytes = jsonv2.JoinOptions(
 	jsontext.AllowDuplicateNames(true),
 )
 
-// send encodes each message as a line of JSON and hands it to the transport, which never blocks.
+// send hands the messages to the transport, and never blocks. A chunk of a snapshot has to be loaded from disk first.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		line, err := jsonv2.Marshal(n.staleness.wrap(m, n.clock.Now()), sameBytes)
-		if err != nil {
-			panic(err) // can't happen: the commands are already valid JSON
+		e := n.staleness.wrap(m, n.clock.Now())
+		if lacksData(m.InstallSnapshot) {
+			n.loadAndSend(e)
+		} else {
+			n.sendLine(e)
 		}
-		n.transport.Send(m.To, append(line, '\n'))
 	}
+}
+
+// sendLine encodes a message as a line of JSON and hands it to the transport.
+func (n *Node) sendLine(e envelope) {
+	line, err := jsonv2.Marshal(e, sameBytes)
+	if err != nil {
+		panic(err) // can't happen: the commands are already valid JSON
+	}
+	n.transport.Send(e.To, append(line, '\n'))
 }

@@ -95,8 +95,7 @@ func (n *Node) startSnapshotIfDue() {
 	n.snapshots.writing = true
 	frozen := n.store.Freeze()
 	go func() {
-		next.snapshot.Data = frozen.Encode()
-		next.err = next.compaction.Write(next.snapshot)
+		next.err = next.compaction.Write(next.snapshot, frozen.Encode)
 		n.snapshots.written <- next
 		n.askForTurn()
 	}()
@@ -124,6 +123,7 @@ func (n *Node) compactIfWritten() error {
 	}
 
 	tooSlow := n.core.Compact(written.snapshot, written.keep)
+	n.core.KeepSnapshotOnDisk(n.wal.SnapshotSize())
 	n.warnOfSlowFollowers(tooSlow)
 	return nil
 }
@@ -162,5 +162,10 @@ func (n *Node) installSnapshot(rd raft.Ready) error {
 	if err := n.store.Restore(uint64(rd.Snapshot.LastIncludedIndex), rd.Snapshot.Data); err != nil {
 		return err
 	}
-	return n.wal.Install(*rd.Snapshot, rd.HardState, rd.Entries)
+	if err := n.wal.Install(*rd.Snapshot, rd.HardState, rd.Entries); err != nil {
+		return err
+	}
+
+	n.core.KeepSnapshotOnDisk(n.wal.SnapshotSize())
+	return nil
 }

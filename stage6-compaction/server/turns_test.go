@@ -305,7 +305,7 @@ func (s *script) requireSaved() {
 	require.Equal(s.t, s.log[index:], append([]raft.Entry{}, saved.Entries...), "the saved log")
 	if index > 0 {
 		require.Equal(s.t, s.termAt(index), saved.Snapshot.LastIncludedTerm, "the saved snapshot's term")
-		require.Equal(s.t, string(s.storeAt(index).Freeze().Encode()), string(saved.Snapshot.Data), "the saved store")
+		require.Equal(s.t, string(encode(s.storeAt(index).Freeze())), string(saved.Snapshot.Data), "the saved store")
 	}
 }
 

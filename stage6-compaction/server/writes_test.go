@@ -467,7 +467,7 @@ func FuzzWrite(f *testing.F) {
 		for range 2 { // the second time, the store contains the result of the first
 			require.NoError(t, n.apply(raft.Entry{Index: 2, Term: 1, Command: commandFor(r)}))
 		}
-		require.NoError(t, kv.New().Restore(2, n.store.Freeze().Encode()), "a node must be able to read its snapshot")
+		require.NoError(t, kv.New().Restore(2, encode(n.store.Freeze())), "a node must be able to read its snapshot")
 	})
 }
 

@@ -52,7 +52,7 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 	snapshot := snapshotOf(s.saved.entries[:5])
 	s.save()
 	s.must = s.must.Given("writes", "a snapshot up to entry 5")
-	require.NoError(s.must, c.Write(snapshot), "the disk works, so Write must succeed")
+	require.NoError(s.must, writeSnapshot(c, snapshot), "the disk works, so Write must succeed")
 
 	s.save()
 	s.must = s.must.Given("switches", "to the next file")
@@ -74,7 +74,7 @@ func TestSwitch_CopiesRecordsToLargerFile(t *testing.T) {
 	c := s.w.BeginCompaction(s.saved.entries[5:])
 	snapshot := snapshotOf(s.saved.entries[:5])
 	snapshot.Data = append(snapshot.Data, strings.Repeat("\n", 1000)...) // JSON ignores this padding
-	require.NoError(t, c.Write(snapshot))
+	require.NoError(t, writeSnapshot(c, snapshot))
 	s.must = s.must.Given("writes", "a large snapshot up to entry 5")
 	s.save()
 	require.Greater(t, c.next.Size(), s.w.end.Load(), "this test needs the new file to be larger")
@@ -113,7 +113,7 @@ func TestCompaction_CopiesMostInBackground(t *testing.T) {
 		}
 		return nil
 	}
-	require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+	require.NoError(t, writeSnapshot(c, snapshotOf(s.saved.entries[:5])))
 
 	written := len(readFile(t, s.disk, takenPath))
 	require.NoError(t, s.w.Switch(c))
@@ -139,7 +139,7 @@ func TestCompaction_StopsCopyingInBackground(t *testing.T) {
 			}
 			return nil
 		}
-		require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+		require.NoError(t, writeSnapshot(c, snapshotOf(s.saved.entries[:5])))
 
 		rule.Equal(must.Given("saved in each round", "%d bytes", tail), "the number of rounds", want, rounds)
 	}
@@ -307,7 +307,7 @@ func TestSwitch_FailsAfterFailedSaveMeanwhile(t *testing.T) {
 	for _, diskIsFull := range []bool{false, true} {
 		s := newCompactionTest(must)
 		c := s.w.BeginCompaction(s.saved.entries[5:])
-		require.NoError(t, c.Write(snapshotOf(s.saved.entries[:5])))
+		require.NoError(t, writeSnapshot(c, snapshotOf(s.saved.entries[:5])))
 		s.must = s.must.Given("writes", "a snapshot up to entry 5")
 		s.save()
 

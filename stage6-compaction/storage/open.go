@@ -114,6 +114,8 @@ func (w *WAL) readHeader(r *files.Reader, owner header) error {
 
 // readSnapshot reads the snapshot that the header describes, if any. Like the header, it can't be torn by a crash.
 func (w *WAL) readSnapshot(r *files.Reader) (raft.Snapshot, error) {
+	w.file.Snapshot = files.Extent{Offset: r.Offset(), Size: w.header.Size, Checksum: w.header.Checksum}
+
 	s := w.header.Snapshot
 	s.Data = r.Bytes(w.header.Size)
 	if w.header.Size > 0 && files.Checksum(s.Data) != w.header.Checksum {

@@ -273,7 +273,7 @@ func (m *model) compact(at func(moment string)) {
 	at("before BeginCompaction")
 	snapshot := snapshotOf(m.want.entries[:m.committed])
 	c := m.w.BeginCompaction(m.want.entries[m.committed:])
-	m.write = sync.OnceValue(func() error { return c.Write(snapshot) })
+	m.write = sync.OnceValue(func() error { return writeSnapshot(c, snapshot) })
 
 	at("before Write")
 	operations := 0

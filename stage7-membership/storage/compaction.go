@@ -45,12 +45,21 @@ func (w *WAL) BeginCompaction(entries []raft.Entry) *Compaction {
 
 // Write writes the new log file. This can be slow, so call it in a separate goroutine while the node keeps running. If
 // it fails (for example because the disk is full), the new file is removed and the log is unaffected.
-func (c *Compaction) Write(s raft.Snapshot) (err error) {
+//
+// encode writes the snapshot's data, which goes straight to the file. It's called twice, because the header comes first
+// and holds the data's size and checksum.
+func (c *Compaction) Write(s raft.Snapshot, encode func(io.Writer) error) (err error) {
 	c.header.Snapshot = s
-	c.header.Size = int64(len(s.Data))
-	c.header.Checksum = files.Checksum(s.Data)
-	c.next, err = c.wal.file.NewDraft(c.name, encodeTop(c.header), s.Data, appendRecord(nil, c.first))
+	c.header.Size, c.header.Checksum, err = files.Measure(encode)
 	if err != nil {
+		return err
+	}
+
+	c.next, err = c.wal.file.NewDraft(c.name, encodeTop(c.header))
+	if err != nil {
+		return err
+	}
+	if err := c.next.AppendSnapshot(c.header.Size, c.header.Checksum, encode, appendRecord(nil, c.first)); err != nil {
 		return err
 	}
 
@@ -122,7 +131,7 @@ func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entr
 	w.remember(record{HardState: hard})
 	c := w.BeginCompaction(entries)
 	c.name = files.ReceivedSnapshot
-	err := c.Write(s)
+	err := c.Write(s, dataOf(s))
 	if err == nil {
 		err = w.Switch(c)
 	}
@@ -130,6 +139,20 @@ func (w *WAL) Install(s raft.Snapshot, hard *raft.HardState, entries []raft.Entr
 	w.err = err // the error is permanent even if the old file is intact, because the core has dropped that log
 	return err
 }
+
+// dataOf returns an argument for Write that writes s.Data.
+func dataOf(s raft.Snapshot) func(io.Writer) error {
+	return func(w io.Writer) error {
+		_, err := w.Write(s.Data)
+		return err
+	}
+}
+
+// SnapshotSize returns the length of the saved snapshot's data, in bytes.
+func (w *WAL) SnapshotSize() int { return int(w.file.Snapshot.Size) }
+
+// OpenSnapshot returns a reader for the saved snapshot's data. It keeps reading the same snapshot after a Switch.
+func (w *WAL) OpenSnapshot() (*files.SnapshotReader, error) { return w.file.OpenSnapshot() }
 
 // NeedsSnapshot reports whether the log's growth since the last snapshot exceeds both limit bytes and the size of that
 // snapshot. The second condition bounds the cost of snapshots: they roughly double the number of bytes written, or up

@@ -108,6 +108,13 @@ func (r *Raft) Compact(s Snapshot, keep int) (tooSlow []string) {
 	return nil
 }
 
+// KeepSnapshotOnDisk does nothing. If the learner's core was given a snapshot without data, it sends one without data,
+// and the server fills that in, as it does for any last chunk.
+func (r *Raft) KeepSnapshotOnDisk(size int) {}
+
+// SendsSnapshotTo returns false, because the learner's core always sends its latest snapshot, in a single message.
+func (r *Raft) SendsSnapshotTo(id string) bool { return false }
+
 // Log returns the log, starting with a placeholder for the last compacted entry. The placeholder needs no term, because
 // New discards it.
 func (r *Raft) Log() []Entry {
@@ -164,6 +171,7 @@ type InstallSnapshot struct {
 	LastIncludedTerm  Term   `json:"last_term"`
 	Offset            int    `json:"offset"`
 	Data              []byte `json:"data"`
+	ToLoad            int    `json:"-"`
 	Done              bool   `json:"done"`
 	Round             uint64 `json:"round"`
 }

@@ -31,10 +31,13 @@ var ErrLogKept = errors.New("keeping the old log")
 // needs the space.
 type Draft struct {
 	sys    System
+	name   DraftName
 	path   string
 	file   File // nil once the draft is discarded or renamed
 	size   int64
 	synced int64 // size at the last Sync
+
+	snapshot Extent
 }
 
 // NewDraft creates a draft in the log's directory and writes parts to it.
@@ -45,13 +48,7 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 		return nil, err
 	}
 
-	d := &Draft{sys: l.sys, path: path, file: file}
-	if name == TakenSnapshot { // a local snapshot can be postponed, so don't let it fill the disk
-		if err := d.discardAfter(d.checkRoom(parts)); err != nil {
-			return nil, err
-		}
-	}
-
+	d := &Draft{sys: l.sys, name: name, path: path, file: file}
 	for _, part := range parts {
 		if err := d.append(part); err != nil {
 			return nil, err
@@ -60,17 +57,15 @@ func (l *LogFile) NewDraft(name DraftName, parts ...[]byte) (*Draft, error) {
 	return d, nil
 }
 
-// checkRoom fails if the disk is known to be too full for parts. Writing them anyway would leave no room for the log.
-func (d *Draft) checkRoom(parts [][]byte) error {
+// checkRoom fails if the disk is known to be too full for size more bytes of a snapshot that this node has taken. Such
+// a snapshot can be postponed, and writing it anyway would leave no room for the log.
+func (d *Draft) checkRoom(size int64) error {
 	file, ok := d.file.(interface{ Room() (int64, bool) })
-	if !ok {
+	if !ok || d.name != TakenSnapshot {
 		return nil
 	}
 
-	needed := int64(GrowBy)
-	for _, part := range parts {
-		needed += int64(len(part))
-	}
+	needed := size + GrowBy
 	if room, known := file.Room(); known && room < needed {
 		return fmt.Errorf("%s needs %d bytes, but only %d are free: %w", d.path, needed, room, syscall.ENOSPC)
 	}
@@ -185,6 +180,7 @@ func (l *LogFile) Replace(d *Draft) error {
 	}
 
 	l.size = d.size
+	l.Snapshot = d.snapshot
 	l.written = witness{}
 	l.synced = witness{}
 	return l.reopen()

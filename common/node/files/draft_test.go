@@ -2,6 +2,7 @@ package files_test
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"runtime"
@@ -165,7 +166,7 @@ func TestDraft_IsNotTriedWithoutRoom(t *testing.T) {
 	l := openLog(t, disk, "d")
 	newDraft(t, l).Discard()
 
-	_, err := l.NewDraft(files.TakenSnapshot, make([]byte, 1<<20))
+	err := newDraft(t, l).AppendSnapshot(1<<20, "", func(io.Writer) error { return nil }, nil)
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	_, err = disk.Open(draftPath)
 	require.ErrorIs(t, err, fs.ErrNotExist)

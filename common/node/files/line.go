@@ -13,7 +13,9 @@ const NoChecksum = "00000000 "
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Checksum returns the CRC-32C of text in hexadecimal.
-func Checksum(text []byte) string { return fmt.Sprintf("%08x", crc32.Checksum(text, castagnoli)) }
+func Checksum(text []byte) string { return formatChecksum(crc32.Checksum(text, castagnoli)) }
+
+func formatChecksum(sum uint32) string { return fmt.Sprintf("%08x", sum) }
 
 // AddChecksum fills in the checksum of a line that starts with NoChecksum.
 func AddChecksum(line []byte) []byte {

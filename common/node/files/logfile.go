@@ -26,6 +26,8 @@ var newlines = bytes.Repeat([]byte("\n"), GrowBy)
 // package defines the contents, which begin with a first line of FirstLineSize and a header with a checksum.
 type LogFile struct {
 	File // the open log; Replace swaps it for the next one
+	// Snapshot locates the snapshot's data in File. Whoever reads the header sets it, and Replace updates it.
+	Snapshot Extent
 
 	sys    System
 	dir    string

@@ -1,0 +1,87 @@
+package server
+
+import (
+	"cmp"
+	"fmt"
+
+	"raftworkbook/common/node/files"
+	"raftworkbook/stage6-compaction/raft"
+)
+
+// A loader is a goroutine that fills in the chunks for one follower and sends them, so that the event loop doesn't wait
+// for the disk. It keeps its snapshot's file open, so the transfer can continue after a compaction has replaced it.
+type loader struct {
+	index  raft.Index // the snapshot's last index
+	chunks chan envelope
+}
+
+// lacksData reports whether s is a chunk that has yet to be loaded. Even an empty last chunk is checked against the
+// disk, because a follower would take it for a complete snapshot of an empty store.
+func lacksData(s *raft.InstallSnapshot) bool {
+	return s != nil && len(s.Data) == 0 && (s.ToLoad > 0 || s.Done)
+}
+
+// loadAndSend passes a chunk to the follower's loader, after starting one if the transfer is new.
+func (n *Node) loadAndSend(e envelope) {
+	l := n.loaders[e.To]
+	if l == nil || l.index != e.InstallSnapshot.LastIncludedIndex {
+		n.stopLoader(e.To)
+
+		snapshot, err := n.wal.OpenSnapshot() // a transfer always begins with the latest snapshot
+		if err != nil {
+			n.stop(fmt.Errorf("can't open the snapshot for a follower: %w", err))
+			return
+		}
+		l = &loader{index: e.InstallSnapshot.LastIncludedIndex, chunks: make(chan envelope, 1)}
+		n.loaders[e.To] = l
+		n.running.Go(func() { n.runLoader(snapshot, l.chunks) })
+	}
+
+	select {
+	case l.chunks <- e:
+	default: // the disk is slow; the core will ask again, as it does for a chunk that the network has lost
+	}
+}
+
+// runLoader loads and sends chunks until there are no more. If the snapshot turns out to be damaged, the node stops
+// without sending the last chunk, so the follower never installs it.
+func (n *Node) runLoader(snapshot *files.SnapshotReader, chunks <-chan envelope) {
+	defer snapshot.Close()
+
+	for e := range chunks {
+		s := *e.InstallSnapshot
+		end := s.Offset + s.ToLoad
+		if s.Done {
+			end = snapshot.Size()
+		}
+
+		var err error
+		s.Data, err = snapshot.Chunk(s.Offset, end)
+		if err != nil {
+			n.mu.Lock()
+			n.stop(cmp.Or(n.err, err))
+			n.mu.Unlock()
+			return
+		}
+
+		e.InstallSnapshot = &s
+		n.sendLine(e)
+	}
+}
+
+// stopIdleLoaders stops the loaders whose transfers have ended, or all of them if the node has stopped. That closes
+// their files, whose disk space isn't freed until then.
+func (n *Node) stopIdleLoaders() {
+	for id := range n.loaders {
+		if n.stopped() || !n.core.SendsSnapshotTo(id) {
+			n.stopLoader(id)
+		}
+	}
+}
+
+func (n *Node) stopLoader(id string) {
+	if l := n.loaders[id]; l != nil {
+		close(l.chunks)
+		delete(n.loaders, id)
+	}
+}
