@@ -107,3 +107,15 @@ func (c *cluster) cpuOf(nodes ...lab.Node) (total time.Duration, err error) {
 	}
 	return total, nil
 }
+
+// peakMemory returns the most memory that any node has had since it started, in bytes, or 0 if that is unknown.
+func (c *cluster) peakMemory() (most int64, err error) {
+	for _, n := range c.Nodes() {
+		peak, err := peakMemory(c.PID(n.ID))
+		if err != nil {
+			return 0, fmt.Errorf("reading the memory of %s: %w", n.ID, err)
+		}
+		most = max(most, peak)
+	}
+	return most, nil
+}

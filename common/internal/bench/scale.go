@@ -10,8 +10,12 @@ import (
 )
 
 const (
-	// scaleLength is the duration of one measurement. It is long enough for the log to trigger several snapshots.
-	scaleLength  = 3 * time.Second
+	// scaleLength is the duration of one measurement. It is long enough for the log to trigger several snapshots. A
+	// store of more than largeStore bytes needs largeLength for that.
+	scaleLength = 3 * time.Second
+	largeLength = 30 * time.Second
+	largeStore  = 20_000_000
+
 	scaleClients = 64
 )
 
@@ -34,7 +38,8 @@ var sizes = []size{
 }
 
 const scaleFooter = `
-%d clients write for %v in each row. CPU is the CPU time of all nodes for one put.
+%d clients write for %v in each row, or %v if the store is large. CPU is the CPU time of all nodes for one put.
+Memory is the highest peak of any node, in MiB. It's only measured on Linux.
 %s.
 `
 
@@ -45,32 +50,50 @@ func (r *run) scale(ctx context.Context, stage stages.Stage) error {
 		return err
 	}
 
-	fmt.Fprintln(r.out, "\nnodes     keys   value   puts/s     p99     CPU")
+	fmt.Fprintln(r.out, "\nnodes     keys   value   puts/s     p99     CPU  memory")
 	for _, size := range sizes {
-		puts, err := s.measurePuts(ctx, size)
+		puts, memory, err := s.measurePuts(ctx, size)
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(r.out, "%5d %8d %7d %8.0f %7s %7s\n",
-			size.nodes, size.Keys, size.ValueSize, puts.Throughput, short(puts.P99), short(puts.CPU))
+		fmt.Fprintf(r.out, "%5d %8d %7d %8.0f %7s %7s %7s\n",
+			size.nodes, size.Keys, size.ValueSize, puts.Throughput, short(puts.P99), short(puts.CPU), mebibytes(memory))
 	}
 
-	fmt.Fprintf(r.out, scaleFooter, scaleClients, scaleLength, r.machine)
+	fmt.Fprintf(r.out, scaleFooter, scaleClients, scaleLength, largeLength, r.machine)
 	return nil
 }
 
-// measurePuts runs the put workload on a new cluster of the given size.
-func (s server) measurePuts(ctx context.Context, size size) (_ *Sample, err error) {
+// measurePuts runs the put workload on a new cluster of the given size. It also returns the nodes' peak memory.
+func (s server) measurePuts(ctx context.Context, size size) (_ *Sample, memory int64, err error) {
 	s.cluster.Nodes = size.nodes
 	c, err := s.start(ctx)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
 
 	if err := size.fill(ctx, c); err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	puts := Workload{Op: "put", Clients: scaleClients, Dataset: size.Dataset}
-	return puts.measure(ctx, c, scaleLength)
+
+	length := scaleLength
+	if size.Keys*size.ValueSize > largeStore {
+		length = largeLength
+	}
+	puts, err := Workload{Op: "put", Clients: scaleClients, Dataset: size.Dataset}.measure(ctx, c, length)
+	if err != nil {
+		return nil, 0, err
+	}
+
+	memory, err = c.peakMemory()
+	return puts, memory, err
+}
+
+// mebibytes formats a number of bytes, which is 0 if it's unknown.
+func mebibytes(bytes int64) string {
+	if bytes == 0 {
+		return "-"
+	}
+	return fmt.Sprint(bytes >> 20)
 }

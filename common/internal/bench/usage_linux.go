@@ -1,6 +1,9 @@
 package bench
 
 import (
+	"fmt"
+	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -13,4 +16,17 @@ func cpuTime(pid int) (time.Duration, error) {
 	clock := int32(^pid<<3 | 2)
 	err := unix.ClockGettime(clock, &cpu)
 	return time.Duration(cpu.Nano()), err
+}
+
+// peakMemory returns the largest amount of memory that a running process has had so far, in bytes.
+func peakMemory(pid int) (int64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	if err != nil {
+		return 0, err
+	}
+
+	var kib int64
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	_, err = fmt.Sscan(peak, &kib)
+	return kib << 10, err
 }

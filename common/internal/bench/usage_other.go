@@ -26,3 +26,6 @@ func cpuTime(pid int) (time.Duration, error) {
 	}
 	return time.Duration((minutes*60 + seconds) * float64(time.Second)), nil
 }
+
+// peakMemory returns 0, because ps doesn't report a process's peak.
+func peakMemory(int) (int64, error) { return 0, nil }

@@ -3,6 +3,7 @@ package files
 import (
 	"bufio"
 	"bytes"
+	"errors"
 	"fmt"
 	"hash"
 	"hash/crc32"
@@ -47,9 +48,14 @@ func (d *Draft) AppendSnapshot(size int64, checksum string, write func(io.Writer
 	d.snapshot = Extent{Offset: d.size, Size: size, Checksum: checksum}
 
 	w := bufio.NewWriterSize(d, GrowBy)
-	if err := write(w); err != nil {
+	written := newMeter()
+	if err := write(io.MultiWriter(w, written)); err != nil {
 		return d.discardAfter(err)
 	}
+	if written.size != size || written.checksum() != checksum { // a restart would refuse this file as damaged
+		return d.discardAfter(errors.New("encoding the snapshot twice gave different bytes; does it iterate over a map?"))
+	}
+
 	w.Write(record) // if this fails, so does Flush
 	return w.Flush()
 }

@@ -101,3 +101,17 @@ func TestSnapshotReader_FailsIfFileIsShort(t *testing.T) {
 
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 }
+
+func TestAppendSnapshot_RefusesOtherDataThanWasMeasured(t *testing.T) {
+	l, _ := openSnapshot(t)
+	d, err := l.NewDraft(TakenSnapshot)
+	require.NoError(t, err)
+
+	err = d.AppendSnapshot(2, Checksum([]byte("ab")), func(w io.Writer) error {
+		_, err := io.WriteString(w, "ba")
+		return err
+	}, nil)
+
+	require.ErrorContains(t, err, "different bytes")
+	require.NoFileExists(t, d.path)
+}
