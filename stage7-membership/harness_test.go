@@ -39,6 +39,9 @@ func TestMain(m *testing.M) {
 	// The user's shell may point to a real cluster, which the tests must not touch.
 	os.Unsetenv("RAFT_SERVERS")
 	os.Unsetenv("RAFT_CLUSTER_ID")
+	os.Unsetenv("RAFT_TLS_CERT")
+	os.Unsetenv("RAFT_TLS_KEY")
+	os.Unsetenv("RAFT_TLS_CA")
 	os.Exit(m.Run())
 }
 

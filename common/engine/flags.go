@@ -27,8 +27,7 @@ type config struct {
 	etcd             []string // addresses of the etcd cluster
 	engine           string   // a key in the engines map
 
-	credentials *auth.Credentials // for clients; nil without TLS
-	etcdTLS     etcdFiles
+	etcdTLS etcdFiles
 
 	peers net.Listener  // accepts connections from other nodes
 	dial  auth.DialFunc // connects to another node
@@ -74,7 +73,7 @@ func parseFlags(p *cli.Process) (config, error) {
 		"`file` containing etcd's CA certificate; enables TLS to etcd")
 	flags.StringVar(&c.etcdTLS.cert, "etcd-cert", "", "`file` containing this node's client certificate for etcd")
 	flags.StringVar(&c.etcdTLS.key, "etcd-key", "", "`file` containing the key for -etcd-cert")
-	c.credentials = auth.Flags(flags)
+	p.TLSFlagsIf(func() bool { return c.engine == "etcd" })
 	if err := p.Parse(); err != nil {
 		return c, err
 	}
@@ -110,8 +109,7 @@ func (c *config) completeEtcd(flags *flag.FlagSet, addrs string) (err error) {
 	if err != nil {
 		return fmt.Errorf("invalid address list for -etcd: %w", err)
 	}
-	c.credentials, err = c.credentials.Load()
-	return err
+	return nil
 }
 
 // completeRaft validates the flags for -engine etcd-raft and fills in the rest of c.

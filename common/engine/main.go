@@ -12,12 +12,10 @@ import (
 	"io"
 	"os"
 
-	"raftworkbook/common/node/auth"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/host"
 	"raftworkbook/common/node/limits"
-	"raftworkbook/common/node/transport"
 	"raftworkbook/stage5-election/api"
 )
 
@@ -60,9 +58,6 @@ func node(call *cli.Call) error {
 	clients, err := p.ListenForClients(c.listen)
 	if err != nil {
 		return err
-	}
-	if c.engine == "etcd" {
-		clients = c.credentials.Listen(clients, auth.Options{Log: c.logf, Refusal: transport.TLSOnly})
 	}
 	defer clients.Close()
 

@@ -69,7 +69,7 @@ var unwanted = regexp.MustCompile(`^(` + strings.Join([]string{
 	`(GNU)?MAKE\w+|MFLAGS`,                   // set by the make that started this tool
 	`BASH_ENV|CDPATH|SHELLOPTS|GREP_\w+`,     // shell and grep settings
 	`GODEBUG|GORACE|GOTRACEBACK`,             // these change how Go programs report failures
-	`RAFT_SERVERS|RAFT_CLUSTER_ID|RAFT_SOAK`, // left over from the reader's own experiments
+	`RAFT_(SERVERS|CLUSTER_ID|TLS_\w+|SOAK)`, // left over from the reader's own experiments
 }, "|") + `)=`)
 
 // goSettings returns variables that override both the user's environment and "go env -w". None of the values is empty,

@@ -65,7 +65,10 @@ func (OS) Start(c Command) (_ Process, err error) {
 	// Make a binary built with -race exit at the first data race, so that the lab notices it.
 	own := []string{ChildEnv + "=1", "GORACE=halt_on_error=1 " + os.Getenv("GORACE")}
 	defaults := []string{"GOTRACEBACK=single"} // after a panic, a reader needs only that goroutine's stack
-	cmd.Env = slices.Concat(defaults, os.Environ(), own, c.Env)
+
+	// The reader's certificates are for another cluster. A lab with TLS passes its own as flags.
+	withoutTLS := []string{"RAFT_TLS_CERT=", "RAFT_TLS_KEY=", "RAFT_TLS_CA="}
+	cmd.Env = slices.Concat(defaults, os.Environ(), own, withoutTLS, c.Env)
 
 	if c.HoldStdin {
 		if _, err := cmd.StdinPipe(); err != nil { // the pipe stays open until Wait

@@ -119,7 +119,7 @@ func TestListen_RejectsEveryoneElse(t *testing.T) {
 		"other authority": {func(s *testServer) (string, error) {
 			stranger, err := other.issue("n2", nodeUnit, time.Hour)
 			require.NoError(t, err)
-			stranger.ca = s.authority.file("ca")
+			stranger.ca = s.authority.credentials("ca").cert
 			return s.greeting(stranger)
 		}, "unknown authority"},
 		"expired": {func(s *testServer) (string, error) {
@@ -363,7 +363,7 @@ func TestCredentials_FallbackToOldFilesSaysWhy(t *testing.T) {
 		require.NoError(t, err)
 
 		for _, name := range []string{"n1", "n2"} {
-			require.NoError(t, os.WriteFile(s.authority.file(name), []byte("half a renewal"), 0o600))
+			require.NoError(t, os.WriteFile(s.authority.credentials(name).cert, []byte("half a renewal"), 0o600))
 		}
 		for range 3 {
 			_, err = s.greeting(c)

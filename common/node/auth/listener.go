@@ -39,13 +39,9 @@ type Options struct {
 }
 
 // Listen wraps l so that Accept returns only connections that have presented a valid certificate. If c is nil, it
-// returns l unchanged and logs a warning if other machines can connect to it.
+// returns l unchanged.
 func (c *Credentials) Listen(l net.Listener, o Options) net.Listener {
 	if c == nil || InBrowser {
-		if addr, ok := l.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
-			o.Log("%s is open to other machines without TLS: anyone who reaches it can read and change the data; "+
-				"set -tls-cert, -tls-key and -tls-ca", addr)
-		}
 		return l
 	}
 

@@ -73,7 +73,7 @@ func (c *Client) ServersFrom(variable string) {
 func (c *Client) IdentityFlags() {
 	c.Flags.StringVar(&c.Cluster, "cluster-id", setting(c.Getenv("RAFT_CLUSTER_ID")),
 		"use only the cluster with this `ID`; RAFT_CLUSTER_ID sets the default")
-	c.tlsFlags = auth.Flags(c.Flags)
+	c.tlsFlags = c.declareTLS()
 }
 
 // VerboseFlag declares -v.
@@ -111,12 +111,9 @@ func (c *Client) configure() (err error) {
 	}
 
 	if c.tlsFlags != nil {
-		c.Credentials, err = c.tlsFlags.Load()
-		if err != nil {
-			return Usagef("%v", err)
-		}
+		c.Credentials, err = c.loadTLS(c.tlsFlags)
 	}
-	return nil
+	return err
 }
 
 // Context returns a context that is canceled when the timeout expires or a signal arrives.
