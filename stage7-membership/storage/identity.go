@@ -29,12 +29,15 @@ func (w *WAL) SaveIdentity(id Identity, hard raft.HardState, entries []raft.Entr
 // anyNode can be passed to load instead of a node's name, to accept any node's log.
 const anyNode = ""
 
+// backupAdvice tells the operator what to do about an unusable log that no node is about to start from.
+var backupAdvice = files.Advice{
+	Lost:    "use another backup or another node's log",
+	Foreign: "use the program that wrote it, or choose another backup or another node's log",
+}
+
 // OpenExisting is like Open, but accepts any node's directory and fails if the log doesn't exist.
 func OpenExisting(sys files.System, dir string) (*WAL, State, error) {
-	file, err := files.OpenExistingLog(sys, dir, files.Advice{
-		Lost:    "use another backup or another node's log",
-		Foreign: "use the program that wrote it, or choose another backup or another node's log",
-	})
+	file, err := files.OpenExistingLog(sys, dir, backupAdvice)
 	if err != nil {
 		return nil, State{}, err
 	}

@@ -284,8 +284,11 @@ func (e printError) Error() string {
 }
 func (printError) Definite() bool { return false }
 
-func (c *Call) onTerminal() bool {
-	file, ok := c.Stdout.(*os.File)
+func (c *Call) onTerminal() bool { return isTerminal(c.Stdout) }
+
+// isTerminal reports whether one of the standard streams is a terminal, or another device.
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
 	if !ok {
 		return false
 	}

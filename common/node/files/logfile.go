@@ -31,6 +31,7 @@ type LogFile struct {
 
 	sys    System
 	dir    string
+	path   string
 	lock   io.Closer
 	size   int64 // file size including padding; unknown until Truncate is called
 	advice Advice
@@ -78,7 +79,7 @@ func lockAndOpen(sys System, dir string, first []byte, advice Advice) (*LogFile,
 		return nil, err
 	}
 
-	l := &LogFile{sys: sys, dir: dir, lock: lock, advice: advice}
+	l := &LogFile{sys: sys, dir: dir, path: LogPath(dir), lock: lock, advice: advice}
 	if err := l.open(first); err != nil {
 		l.Close()
 		return nil, err
@@ -206,7 +207,7 @@ func (l *LogFile) create(text []byte) error {
 }
 
 // Path returns the path of the log file.
-func (l *LogFile) Path() string { return LogPath(l.dir) }
+func (l *LogFile) Path() string { return l.path }
 
 // WritePadded is like WriteAt, but pads the file to a multiple of GrowBy. It may overwrite the spare capacity of text.
 func (l *LogFile) WritePadded(text []byte, offset int64) error {
