@@ -9,12 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"raftworkbook/common/node/auth"
+	"raftworkbook/common/node/backup"
 	"raftworkbook/common/node/cli"
 	"raftworkbook/common/node/members"
 	"raftworkbook/common/node/quote"
@@ -23,10 +23,12 @@ import (
 )
 
 const (
-	// copyWorkers is the number of keys copied or compared concurrently.
+	// copyWorkers is the number of keys read or compared concurrently.
 	copyWorkers = 32
 	// copyPage is the number of keys fetched per list request.
 	copyPage = 100
+	// copyTimeout limits how long it may take to write one key.
+	copyTimeout = 10 * time.Second
 	// maxNamed limits the number of mismatched keys listed in an error message.
 	maxNamed = 10
 )
@@ -35,6 +37,7 @@ const (
 func copyKeys(call *cli.Call) error {
 	openSource := clusterFlags(call.Flags, "from", "`addresses` of the servers to read from: HOST:PORT,HOST:PORT,...")
 	openTarget := clusterFlags(call.Flags, "to", "`addresses` of the servers to write to")
+	overwrite := call.Flags.Bool("overwrite", false, "also write the keys that have a different value in the destination")
 	if err := call.Parse(); err != nil {
 		return err
 	}
@@ -58,10 +61,9 @@ func copyKeys(call *cli.Call) error {
 
 	ctx, stop := call.UntilSignal()
 	defer stop()
-	err = copier{from: from, to: to, notef: call.Notef, interval: time.Second}.run(ctx)
+	err = copier{from: from, to: to, overwrite: *overwrite, notef: call.Notef, interval: time.Second}.run(ctx)
 	if err != nil && ctx.Err() != nil {
-		return fmt.Errorf("interrupted; run the same command again to finish the copy, "+
-			"which overwrites any values that differ in the destination; last error: %w", err)
+		return fmt.Errorf("interrupted; run the same command again to finish the copy; last error: %w", err)
 	}
 	return err
 }
@@ -128,12 +130,13 @@ func (c cluster) eachKey(ctx context.Context, visit func(ctx context.Context, ke
 	}
 }
 
-// A copier copies all keys from one cluster to another. It keeps no state between runs: a second run compares the
-// clusters and writes only the keys that are missing or different.
+// A copier copies all keys from one cluster to another. It keeps no state between runs: a second run writes only the
+// keys that are still missing, unless overwrite is set.
 type copier struct {
-	from, to cluster
-	notef    func(format string, args ...any)
-	interval time.Duration // minimum time between progress messages
+	from, to  cluster
+	overwrite bool
+	notef     func(format string, args ...any)
+	interval  time.Duration // minimum time between progress messages
 }
 
 func (c copier) run(ctx context.Context) error {
@@ -178,38 +181,62 @@ func (c copier) checkDifferentClusters(ctx context.Context) error {
 	return nil
 }
 
-// checkTarget fails if the target contains a key that the source doesn't. An interrupted copy can't explain such a key,
-// so the target holds unrelated data that must not be overwritten.
+// checkTarget fails if the target contains a key that the source doesn't or, unless c.overwrite is set, a different
+// value. An interrupted copy can't explain either, so the target holds unrelated or newer data.
 func (c copier) checkTarget(ctx context.Context) error {
+	var mu sync.Mutex
+	different := 0
 	_, err := c.pass(ctx, "checking -to", c.to, func(ctx context.Context, key string) error {
-		source, err := c.from.do(ctx, api.Request{Op: api.Get, Key: key})
-		if err == nil && !*source.Found {
+		value, same, err := c.read(ctx, key)
+		switch {
+		case err != nil || same:
+			return err
+		case value == nil:
 			return fmt.Errorf("nothing was copied, because the destination contains the key %s, "+
 				"which the source lacks; check that -from and -to aren't swapped, and copy to an empty cluster",
 				quote.Short(key, 80))
+		case !c.overwrite:
+			mu.Lock()
+			defer mu.Unlock()
+			different++
+			c.differs(key)
 		}
-		return err
+		return nil
 	})
+	if err == nil && different > 0 {
+		return fmt.Errorf("nothing was copied, because %d of the destination's values differ from the source's, "+
+			"and may be newer; -overwrite would replace them", different)
+	}
 	return err
 }
 
-// copy writes the keys that are missing or different on the target, and reports whether it sent any writes.
-func (c copier) copy(ctx context.Context) (wrote bool, err error) {
-	var written atomic.Int64
-	seen, err := c.pass(ctx, "copying", c.from, func(ctx context.Context, key string) error {
-		value, same, err := c.read(ctx, key)
-		if err != nil || same || value == nil {
-			return err
-		}
+func (c copier) differs(key string) {
+	c.notef("the key %q has a different value in the destination", key)
+}
 
-		written.Add(1)
-		_, err = c.to.do(ctx, api.Request{Op: api.Put, Key: key, Value: value})
-		return err
+// copy writes the source's keys to the target by the rules of "import", and reports whether it may have changed any.
+func (c copier) copy(ctx context.Context) (wrote bool, err error) {
+	loader := backup.Loader{
+		Store:     c.to,
+		Overwrite: c.overwrite,
+		Timeout:   copyTimeout,
+		Differs:   c.differs, // compare will fail
+		Progress:  c.progress("copying"),
+		Notef:     c.notef,
+	}
+	counts, err := loader.Load(ctx, func(ctx context.Context, add func(backup.Pair) error) error {
+		return c.from.eachKey(ctx, func(ctx context.Context, key string) error {
+			source, err := c.from.do(ctx, api.Request{Op: api.Get, Key: key})
+			if err != nil || source.Value == nil {
+				return err
+			}
+			return add(backup.Pair{Key: key, Value: *source.Value})
+		})
 	})
 	if err == nil {
-		c.notef("copied %d keys; %d were already present", written.Load(), int64(seen)-written.Load())
+		c.notef("copied %d keys; %d were already present", counts.Written, counts.Present)
 	}
-	return written.Load() > 0, err
+	return loader.Changed(), err
 }
 
 // compare fails unless both sides have the same keys and values.
@@ -237,7 +264,7 @@ func (c copier) compare(ctx context.Context) error {
 	if keys := slices.Sorted(maps.Keys(different)); len(keys) > 0 {
 		return fmt.Errorf("the two sides differ in %d keys, such as %q; "+
 			"stop all writers and save anything they wrote to the destination, or it will be lost; "+
-			"then delete the keys that exist only in the destination, and copy again",
+			"then delete the keys that exist only in the destination, and copy again with -overwrite",
 			len(keys), keys[:min(len(keys), maxNamed)])
 	}
 	c.notef("both sides have the same %d keys and values", seen)
@@ -267,7 +294,7 @@ func (c copier) pass(
 	ctx context.Context, doing string, side cluster, visit func(context.Context, string) error,
 ) (seen int, err error) {
 	var mu sync.Mutex
-	printed := time.Now()
+	progress := c.progress(doing)
 	err = side.eachKey(ctx, func(ctx context.Context, key string) error {
 		if err := visit(ctx, key); err != nil {
 			return err
@@ -276,11 +303,19 @@ func (c copier) pass(
 		mu.Lock()
 		defer mu.Unlock()
 		seen++
-		if time.Since(printed) >= c.interval {
-			printed = time.Now()
-			c.notef("%s: %d keys so far", doing, seen)
-		}
+		progress(seen)
 		return nil
 	})
 	return seen, err
+}
+
+// progress returns a function that prints the number of keys so far, but at most once in each interval.
+func (c copier) progress(doing string) func(keys int) {
+	printed := time.Now()
+	return func(keys int) {
+		if time.Since(printed) >= c.interval {
+			printed = time.Now()
+			c.notef("%s: %d keys so far", doing, keys)
+		}
+	}
 }
