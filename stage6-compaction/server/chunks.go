@@ -23,16 +23,20 @@ func lacksData(s *raft.InstallSnapshot) bool {
 
 // loadAndSend passes a chunk to the follower's loader, after starting one if the transfer is new.
 func (n *Node) loadAndSend(e envelope) {
+	index := e.InstallSnapshot.LastIncludedIndex
 	l := n.loaders[e.To]
-	if l == nil || l.index != e.InstallSnapshot.LastIncludedIndex {
+	if l == nil || l.index != index {
 		n.stopLoader(e.To)
+		if index != n.core.Status().SnapshotIndex {
+			return // the file holds the latest snapshot, and a correct core never begins a transfer with another
+		}
 
-		snapshot, err := n.wal.OpenSnapshot() // a transfer always begins with the latest snapshot
+		snapshot, err := n.wal.OpenSnapshot()
 		if err != nil {
 			n.stop(fmt.Errorf("can't open the snapshot for a follower: %w", err))
 			return
 		}
-		l = &loader{index: e.InstallSnapshot.LastIncludedIndex, chunks: make(chan envelope, 1)}
+		l = &loader{index: index, chunks: make(chan envelope, 1)}
 		n.loaders[e.To] = l
 		n.running.Go(func() { n.runLoader(snapshot, l.chunks) })
 	}

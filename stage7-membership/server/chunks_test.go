@@ -60,7 +60,7 @@ func TestChunks_SlowDiskBlocksNothing(t *testing.T) {
 		c.awaitFirstChunk("n3")
 		release := c.blockNextRead("n1")
 
-		c.put("n1", "x", "1")
+		c.put("n1", "0", "short") // this moves all the later data in the next snapshot
 		require.Nil(t, c.node("n1").Snapshot())
 		require.Zero(t, c.status("n3").SnapshotIndex, "this test needs the transfer to be in progress")
 		release()
@@ -137,7 +137,7 @@ func newCompacted(t *testing.T, size int, down ...string) *cluster {
 func (c *cluster) requireSameStore(leader, follower string) {
 	c.t.Helper()
 	c.waitForHeartbeat()
-	for _, key := range []string{"0", "1", "2", "3", "4", "5", "x"} {
+	for _, key := range []string{"0", "1", "2", "3", "4", "5"} {
 		require.True(c.t, c.value(leader, key) == c.value(follower, key), "%s has another value for %s", follower, key)
 	}
 }
