@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"go.etcd.io/etcd/server/v3/storage/wal"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/stage5-election/api"
@@ -144,7 +146,7 @@ func TestSegments_FlippedBitIsRefusedOrHarmless(t *testing.T) {
 	}
 }
 
-// Wherever a kill cuts the log short, the rest opens, with a term that fits its entries.
+// Wherever a kill cuts the log short, the rest opens.
 func TestSegments_TornEndIsDropped(t *testing.T) {
 	log := shortSegment(t)
 	dir := dirWith(t, log)
@@ -157,7 +159,6 @@ func TestSegments_TornEndIsDropped(t *testing.T) {
 		old, err := readSegments(filepath.Join(dir, "wal"))
 
 		require.NoError(t, err, end)
-		require.GreaterOrEqual(t, old.hard.GetTerm(), old.entries[len(old.entries)-1].GetTerm(), end)
 		got := c.describe(old.hard, old.entries)
 		require.Equal(t, short.entries[:got.commit], got.entries[:got.commit], end)
 	}
@@ -174,6 +175,32 @@ func TestSegments_ZerosAtTheEndOfAnEarlierSegmentAreRefused(t *testing.T) {
 	_, err = readSegments(dir)
 
 	require.ErrorContains(t, err, "acknowledged data may be lost")
+}
+
+// The third segment's checksum doesn't continue the second's, as if there had been another segment between them.
+func TestSegments_GapIsRefused(t *testing.T) {
+	dir := filepath.Join(released(t, "long"), "wal")
+	second := filepath.Join(dir, "0000000000000001-0000000000000042.wal")
+	require.NoError(t, os.Link(second, filepath.Join(dir, "0000000000000003-0000000000000099.wal")))
+
+	_, err := readSegments(dir)
+
+	require.ErrorContains(t, err, "0000000000000099.wal: damaged at byte 0")
+}
+
+// A kill came after the entry from a new leader, but before the record with that leader's term.
+func TestConvert_AdoptsTheTermOfTheLastEntry(t *testing.T) {
+	dir := t.TempDir()
+	old, err := wal.Create(nil, filepath.Join(dir, "wal"), []byte("n1 of [{n1 127.0.0.1:7101 127.0.0.1:7001}]"))
+	require.NoError(t, err)
+	require.NoError(t, old.Save(&raftpb.HardState{Term: new(uint64(1)), Vote: new(uint64(1))}, nil))
+	require.NoError(t, old.Save(nil, []*raftpb.Entry{{Index: new(uint64(1)), Term: new(uint64(2))}}))
+	require.NoError(t, old.Close())
+
+	got, err := reopen(t, files.OS{}, dir, "n1")
+
+	require.NoError(t, err)
+	require.Equal(t, contents{term: 2, entries: []string{"1@2 no-op"}}, got)
 }
 
 // released unpacks one of the data directories in testdata/format1.zip.
