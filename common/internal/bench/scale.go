@@ -61,7 +61,10 @@ func (r *run) scale(ctx context.Context, stage stages.Stage) error {
 	}
 
 	fmt.Fprintf(r.out, scaleFooter, scaleClients, scaleLength, largeLength, r.machine)
-	return nil
+	if stage.Number < firstBackupStage {
+		return nil
+	}
+	return r.scaleBackups(ctx, s)
 }
 
 // measurePuts runs the put workload on a new cluster of the given size. It also returns the nodes' peak memory.
