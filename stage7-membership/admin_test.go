@@ -704,3 +704,15 @@ func TestLab_RestartsWithSavedMembers(t *testing.T) {
 		require.NoError(t, l.Close())
 	}
 }
+
+func TestLab_IgnoresReadersCertificates(t *testing.T) {
+	rule.Is(t, "the lab's nodes and clients ignore the TLS files that the reader's environment names")
+	labtest.NeedsProcesses(t)
+	t.Setenv("RAFT_TLS_CERT", "missing.pem")
+
+	l, err := lab.Start(t.Context(), lab.Options{Stage: stage, Nodes: 1, Patience: 10, Out: t.Output()})
+	require.NoError(t, err)
+	defer l.Close()
+
+	do(t, l, "run put x 1 -timeout 1m => ok")
+}

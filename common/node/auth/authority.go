@@ -14,10 +14,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+	"unicode"
 
 	"raftworkbook/common/node/files"
 	"raftworkbook/common/node/textfile"
@@ -103,12 +103,16 @@ func NewAuthority(dir string) (*Authority, error) {
 	return OpenAuthority(dir)
 }
 
-var validName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@-]{0,63}$`)
+// maxName is the length of the longest common name (RFC 5280).
+const maxName = 64
 
 // CheckName returns an error unless name can serve both as a common name and as the name of a certificate's files.
 func CheckName(name string) error {
-	if !validName.MatchString(name) {
-		return errors.New("a name has 1 to 64 letters, digits and characters from _ . @ -, and doesn't begin with . @ -")
+	notAllowed := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.@-", r)
+	}
+	if name == "" || len(name) > maxName || name[0] == '-' || strings.ContainsFunc(name, notAllowed) {
+		return fmt.Errorf("a name has 1 to %d bytes of letters, digits or any of _.@-, and no dash at its start", maxName)
 	}
 	if strings.EqualFold(name, authorityName) { // some file systems ignore case
 		return errors.New("the name ca belongs to the authority")

@@ -101,6 +101,9 @@ func (l *Loader) Load(ctx context.Context, source Source) (Counts, error) {
 	if l.savedValue.Load() {
 		l.forget(ctx)
 	}
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("interrupted")
+	}
 	if err != nil {
 		return l.counts, loadError{error: err, changed: l.changed.Load()}
 	}

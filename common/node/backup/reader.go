@@ -42,7 +42,7 @@ func NewReader(in io.Reader, limits Limits) *Reader {
 
 // Next advances to the next key, and reports whether there is one. If there isn't, check Err.
 func (r *Reader) Next() bool {
-	for r.err == nil && r.lines.Scan() {
+	for r.err == nil && r.lines.Scan() && r.lines.Err() == nil { // after a read error, the line may be cut off
 		r.number++
 		isPair, err := r.decode(bytes.TrimSpace(r.lines.Bytes()))
 		if err != nil {
@@ -99,7 +99,7 @@ func (r *Reader) decode(line []byte) (isPair bool, err error) {
 		return false, errors.New("this isn't valid UTF-8")
 	case json.Unmarshal(line, &fields) != nil:
 		return false, errors.New("this isn't one complete JSON object; the input may be damaged or cut off, " +
-			"and if it comes from jq, that needs -c")
+			"or it may need jq -c to put each object on a line of its own")
 	case fields["format"] != nil:
 		return false, r.begin(line)
 	case fields["sha256"] != nil:
@@ -175,7 +175,7 @@ func decodeHeader(line []byte) (Header, error) {
 
 	err := json.Unmarshal(line, &first, json.RejectUnknownMembers(true))
 	if err != nil || first.Format != formatName || first.Version != Version {
-		return Header{}, errors.New("this isn't the first line of an export")
+		return Header{}, errors.New("an export's first line belongs here, but it's damaged or has been edited")
 	}
 	return first.Header, nil
 }

@@ -20,7 +20,8 @@ type Target interface {
 
 // Import runs the "import" command. It calls connect once the input has been checked and the cluster is known.
 func (c *Client) Import(limits backup.Limits, connect func() Target) error {
-	overwrite := c.Flags.Bool("overwrite", false, "also write the keys that exist with a different value")
+	overwrite := c.Flags.Bool("overwrite", false,
+		"also write the keys that exist with a different value, instead of exiting with 3")
 	onlyCheck := c.Flags.Bool("check", false, "only check the input, without contacting a cluster")
 	c.timeoutIsPerRequest()
 	if err := c.Parse(); err != nil {
