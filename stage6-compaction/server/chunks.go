@@ -15,11 +15,9 @@ type loader struct {
 	chunks chan envelope
 }
 
-// lacksData reports whether s is a chunk that has yet to be loaded. Even an empty last chunk is checked against the
-// disk, because a follower would take it for a complete snapshot of an empty store.
-func lacksData(s *raft.InstallSnapshot) bool {
-	return s != nil && len(s.Data) == 0 && (s.ToLoad > 0 || s.Done)
-}
+// maxQueuedChunks limits the messages that wait for a loader. The heartbeats of a transfer wait there too, because if
+// one overtook a chunk, the core would take that chunk for lost.
+const maxQueuedChunks = 16
 
 // loadAndSend passes a chunk to the follower's loader, after starting one if the transfer is new.
 func (n *Node) loadAndSend(e envelope) {
@@ -36,7 +34,7 @@ func (n *Node) loadAndSend(e envelope) {
 			n.stop(fmt.Errorf("can't open the snapshot for a follower: %w", err))
 			return
 		}
-		l = &loader{index: index, chunks: make(chan envelope, 1)}
+		l = &loader{index: index, chunks: make(chan envelope, maxQueuedChunks)}
 		n.loaders[e.To] = l
 		n.running.Go(func() { n.runLoader(snapshot, l.chunks) })
 	}
@@ -53,14 +51,7 @@ func (n *Node) runLoader(snapshot *files.SnapshotReader, chunks <-chan envelope)
 	defer snapshot.Close()
 
 	for e := range chunks {
-		s := *e.InstallSnapshot
-		end := s.Offset + s.ToLoad
-		if s.Done {
-			end = snapshot.Size()
-		}
-
-		var err error
-		s.Data, err = snapshot.Chunk(s.Offset, end)
+		chunk, err := loadChunk(snapshot, *e.InstallSnapshot)
 		if err != nil {
 			n.mu.Lock()
 			n.stop(cmp.Or(n.err, err))
@@ -68,9 +59,21 @@ func (n *Node) runLoader(snapshot *files.SnapshotReader, chunks <-chan envelope)
 			return
 		}
 
-		e.InstallSnapshot = &s
+		e.InstallSnapshot = &chunk
 		n.sendLine(e)
 	}
+}
+
+// loadChunk returns s with its data. A last chunk always extends to the end of the snapshot, even if ToLoad is 0,
+// because a follower would take an empty one for a complete snapshot of an empty store.
+func loadChunk(snapshot *files.SnapshotReader, s raft.InstallSnapshot) (_ raft.InstallSnapshot, err error) {
+	switch {
+	case s.Done:
+		s.Data, err = snapshot.Chunk(s.Offset, snapshot.Size())
+	case s.ToLoad > 0:
+		s.Data, err = snapshot.Chunk(s.Offset, s.Offset+s.ToLoad)
+	}
+	return s, err
 }
 
 // stopIdleLoaders stops the loaders whose transfers have ended, or all of them if the node has stopped. That closes

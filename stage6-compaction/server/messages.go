@@ -43,7 +43,7 @@ var sameBytes = jsonv2.JoinOptions(
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
 		e := n.staleness.wrap(m, n.clock.Now())
-		if lacksData(m.InstallSnapshot) {
+		if m.InstallSnapshot != nil {
 			n.loadAndSend(e)
 		} else {
 			n.sendLine(e)

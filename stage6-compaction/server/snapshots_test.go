@@ -51,6 +51,27 @@ func TestSnapshot_KeepsLogShort(t *testing.T) {
 	})
 }
 
+func TestSnapshot_HidesCoveredEntriesFromLog(t *testing.T) {
+	rule.Is(t, "a log request shows no entry that the snapshot covers, even if the node has kept it for its followers")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, withSnapshots(smallLog))
+		for c.status("n1").SnapshotIndex == 0 {
+			c.appendTimes("n1", "a", 1)
+			synctest.Wait()
+		}
+		c.put("n1", "x", "later")
+		n := c.node("n1")
+		n.locked(func() { require.Greater(t, len(n.core.Entries(0)), 1, "this test needs n1 to have kept entries") })
+
+		log, more := n.Entries(0)
+
+		require.Len(t, log, 1)
+		require.Contains(t, log[0], "put x later")
+		require.False(t, more)
+	})
+}
+
 // If a snapshot blocked the node, every slow snapshot on a leader would trigger an election.
 func TestSnapshot_DoesNotBlockNode(t *testing.T) {
 	rule.Is(t, "a node keeps handling writes and heartbeats while it writes a snapshot (D§5.1.1)")

@@ -3,6 +3,7 @@ package server
 import (
 	"fmt"
 	"hash/crc32"
+	"math/rand/v2"
 
 	"raftworkbook/common/node/members"
 	"raftworkbook/stage7-membership/raft"
@@ -11,6 +12,10 @@ import (
 // Raft takes two entries with the same index and term for the same entry (Log Matching, §5.3). That fails if the nodes'
 // disks are restored from different moments, because a term can then be led twice, with different writes. The core
 // can't notice, so the server compares the entries' contents before it passes on a leader's message.
+
+// newWriteID returns a random ID for the request in a new entry. Two histories then differ at every write, even where
+// their clients have made the same one, so it's enough to compare their last writes.
+func newWriteID() uint64 { return 1e9 + rand.Uint64N(9e9) }
 
 // A digest is a checksum of the leader's entries from First to the PrevLogIndex of the message that carries it.
 type digest struct {
@@ -49,8 +54,8 @@ func (n *Node) digestFor(m raft.Message) *digest {
 	return &digest{First: first, Sum: sum}
 }
 
-// checkHistory returns an error if m proves that the leader has another entry than this node under one index and term.
-// Neither node can know which history is the right one, so this node must stop before it acknowledges or applies
+// checkHistory returns an error if m proves that the leader and this node have different entries under one index and
+// term. Neither can know which history is the right one, so this node must stop before it acknowledges or applies
 // anything more.
 func (n *Node) checkHistory(m envelope) error {
 	if m.AppendEntries == nil || m.Term < n.core.Status().Term {

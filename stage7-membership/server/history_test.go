@@ -18,7 +18,8 @@ import (
 
 func TestHistory_FollowerWithOtherHistoryStops(t *testing.T) {
 	rule.Is(t, "a follower whose entry differs from the leader's entry with the same index and term stops and keeps "+
-		"a copy of its log, even if no-ops follow that entry; replacing the follower repairs the cluster")
+		"a copy of its log, even if identical writes and no-ops follow that entry; replacing the follower repairs "+
+		"the cluster")
 
 	for _, elections := range []int{0, 2} {
 		synctest.Test(t, func(t *testing.T) {
@@ -80,8 +81,9 @@ func TestHistory_ComparesEntriesThatArriveAgain(t *testing.T) {
 			c.deliver(m)
 		}
 
-		send(before.Term, commandFor(put("x", "1")))
-		send(before.Term+1, commandFor(put("x", "1")))
+		first := commandFor(put("x", "1"))
+		send(before.Term, first)
+		send(before.Term+1, first)
 		send(before.Term, commandFor(put("x", "2")))
 		require.Empty(t, c.takeViolations())
 
@@ -98,6 +100,7 @@ func newDiverged(t *testing.T, elections int) *cluster {
 	history := func(value string) {
 		c.lead("n2")
 		c.put("n2", "x", value)
+		c.put("n2", "job", "running") // the same request in both histories
 		for i := range elections {
 			c.lead(c.members[i%2].ID)
 		}

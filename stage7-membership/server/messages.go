@@ -44,7 +44,7 @@ func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
 		e := n.staleness.wrap(m, n.clock.Now())
 		e.Digest = n.digestFor(m)
-		if lacksData(m.InstallSnapshot) {
+		if m.InstallSnapshot != nil {
 			n.loadAndSend(e)
 		} else {
 			n.sendLine(e)

@@ -3,6 +3,7 @@ package server
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -371,13 +372,13 @@ func TestWrite_CommandIsNotConcurrent(t *testing.T) {
 	r := put("x", "1")
 	r.Concurrent = true
 
-	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, string(commandFor(r)))
+	require.JSONEq(t, `{"id":7,"op":"put","key":"x","value":"1"}`, withID7(commandFor(r)))
 }
 
 func TestWrite_CommandIsNotEscaped(t *testing.T) {
 	must := rule.New(t, "a command avoids unnecessary JSON escapes, because it must be sent to every follower")
 	command := commandFor(put("x", "<&>"))
-	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, string(command))
+	rule.Equal(must, "the command", `{"id":7,"op":"put","key":"x","value":"<&>"}`, withID7(command))
 }
 
 func TestLeader_ProposesOnlyWhatItCanApply(t *testing.T) {
@@ -512,4 +513,9 @@ func TestNode_LongestCommandFitsMessage(t *testing.T) {
 	)
 	require.Less(t, len(command)+envelope, maxLine, "the longest command must fit into a message")
 	require.Less(t, 2*maxBatch+envelope, maxLine, "the largest batch must fit into a message")
+}
+
+// withID7 returns a command with 7 in place of its random request ID.
+func withID7(command []byte) string {
+	return regexp.MustCompile(`^{"id":\d+`).ReplaceAllString(string(command), `{"id":7`)
 }

@@ -420,6 +420,9 @@ func (h *handle) CheckName() error {
 // MakePrivate does nothing, because a Disk has only one user.
 func (h *handle) MakePrivate() error { return nil }
 
+// MayHaveOtherName returns false, because a Disk has no links.
+func (h *handle) MayHaveOtherName() bool { return false }
+
 func (h *handle) Close() error {
 	h.disk.mu.Lock()
 	defer h.disk.mu.Unlock()

@@ -89,7 +89,7 @@ func (l *lesson) execute(ctx context.Context, command string) error {
 	default:
 		named, err := find([]course{l.step.course}, command)
 		if err != nil {
-			return fmt.Errorf("unknown command %.40q; type one of these:\n%s", command, help)
+			return fmt.Errorf("unknown command %q; type one of these:\n%s", command, help)
 		}
 		return l.open(ctx, named)
 	}

@@ -28,6 +28,18 @@ func (l *LogFile) KeepCopy(lastIndex, lastTerm uint64) (path string, err error) 
 	return path, l.SyncDir()
 }
 
+// makePrivate takes away other users' access to the log. Only its owner may change a file's mode, so anybody else has
+// to make a copy.
+func (l *LogFile) makePrivate() error {
+	if l.File.MakePrivate() == nil {
+		return nil
+	}
+	if err := l.replaceWithCopy(); err != nil {
+		return fmt.Errorf("can't make %s private: %w", l.Path(), err)
+	}
+	return nil
+}
+
 // replaceWithCopy replaces the log with a new file that has the same contents. The new file has no other name, and is
 // as private as any log that a node creates.
 func (l *LogFile) replaceWithCopy() error {

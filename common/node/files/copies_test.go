@@ -49,6 +49,24 @@ func TestOpenExistingLog_LeavesOtherNamesAlone(t *testing.T) {
 	requireFile(t, "raft.log.new", "old", 0o644)
 }
 
+// A copy would belong to whoever runs recover, and if that is root, the node couldn't open it.
+func TestOpenExistingLog_KeepsFileWithOneName(t *testing.T) {
+	skipOnWindows(t, "Windows has no file modes")
+	dir := t.TempDir()
+	writeReadable(t, files.LogPath(dir), "old")
+	before, err := os.Stat(files.LogPath(dir))
+	require.NoError(t, err)
+
+	l, err := files.OpenExistingLog(files.OS{}, dir, advice)
+	require.NoError(t, err)
+	defer l.Close()
+
+	after, err := os.Stat(l.Path())
+	require.NoError(t, err)
+	require.True(t, os.SameFile(before, after))
+	requireFile(t, l.Path(), "old", 0o600)
+}
+
 // notOwner is a file system in which the existing files belong to another user.
 type notOwner struct{ files.OS }
 

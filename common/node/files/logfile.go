@@ -61,11 +61,9 @@ func OpenLog(sys System, dir string, first []byte, advice Advice) (*LogFile, err
 		return nil, err
 	}
 
-	if l.MakePrivate() != nil { // only its owner may change a file's mode
-		if err := l.replaceWithCopy(); err != nil {
-			l.Close()
-			return nil, fmt.Errorf("can't make %s private: %w", l.Path(), err)
-		}
+	if err := l.makePrivate(); err != nil {
+		l.Close()
+		return nil, err
 	}
 	return l, nil
 }
@@ -87,8 +85,8 @@ func lockAndOpen(sys System, dir string, first []byte, advice Advice) (*LogFile,
 	return l, nil
 }
 
-// OpenExistingLog is like OpenLog, but fails if there is no log. It replaces the log with a copy, because the file may
-// be a hard link to a node's own log, which this directory's lock doesn't protect.
+// OpenExistingLog is like OpenLog, but fails if there is no log. It replaces a hard link with a copy, because the
+// file may be a node's own log, which this directory's lock doesn't protect.
 func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	found, err := hasLog(sys, dir, advice)
 	if err != nil {
@@ -102,7 +100,12 @@ func OpenExistingLog(sys System, dir string, advice Advice) (*LogFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := l.replaceWithCopy(); err != nil {
+	if l.MayHaveOtherName() {
+		err = l.replaceWithCopy()
+	} else {
+		err = l.makePrivate()
+	}
+	if err != nil {
 		l.Close()
 		return nil, err
 	}

@@ -43,3 +43,8 @@ func (OS) SyncDir(dir string) error {
 	}
 	return errors.Join(f.Sync(), f.Close())
 }
+
+func (f file) MayHaveOtherName() bool {
+	stat, ok := f.opened.Sys().(*syscall.Stat_t)
+	return !ok || stat.Nlink > 1
+}

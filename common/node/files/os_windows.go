@@ -65,3 +65,5 @@ func (OS) SyncDir(dir string) error {
 	_, err := os.Stat(dir)
 	return err
 }
+
+func (file) MayHaveOtherName() bool { return true }

@@ -10,6 +10,7 @@ import (
 
 	"raftworkbook/common/check/core"
 	"raftworkbook/common/check/modelcheck"
+	"raftworkbook/common/node/quote"
 	"raftworkbook/common/node/trace"
 	"raftworkbook/common/site/cores/linked"
 )
@@ -76,8 +77,8 @@ func (s Setup) Play(moves []string) (o Outcome) {
 		}
 		m, possible := g.Find(text)
 		if !possible {
-			o.Problem = fmt.Sprintf("This link is damaged: move %d, %.40q, isn't possible. You can continue from the "+
-				"moves before it.", i+1, text)
+			o.Problem = fmt.Sprintf("This link is damaged: move %d, %s, isn't possible. You can continue from the "+
+				"moves before it.", i+1, quote.Short(text, 40))
 			break
 		}
 
