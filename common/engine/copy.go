@@ -37,7 +37,7 @@ const (
 func copyKeys(call *cli.Call) error {
 	openSource := clusterFlags(call.Flags, "from", "`addresses` of the servers to read from: HOST:PORT,HOST:PORT,...")
 	openTarget := clusterFlags(call.Flags, "to", "`addresses` of the servers to write to")
-	overwrite := call.Flags.Bool("overwrite", false, "also write the keys that have a different value in the destination")
+	overwrite := call.Flags.Bool("overwrite", false, "also replace the values that differ in the destination")
 	if err := call.Parse(); err != nil {
 		return err
 	}

@@ -112,7 +112,7 @@ func CheckName(name string) error {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_.@-", r)
 	}
 	if name == "" || len(name) > maxName || name[0] == '-' || strings.ContainsFunc(name, notAllowed) {
-		return fmt.Errorf("a name has 1 to %d bytes of letters, digits or any of _.@-, and no dash at its start", maxName)
+		return fmt.Errorf("a name has 1 to %d bytes of letters, digits or any of _.@-, and no leading dash", maxName)
 	}
 	if strings.EqualFold(name, authorityName) { // some file systems ignore case
 		return errors.New("the name ca belongs to the authority")

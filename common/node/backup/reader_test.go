@@ -96,7 +96,7 @@ func TestReader_NamesBadLineWithoutQuotingIt(t *testing.T) {
 		`{"key":"` + strings.Repeat("hunter2", 3) + `","value":""}`:   "line 1: the key is 21 bytes long",
 		`{"key":"k","value":"` + strings.Repeat("hunter2", 15) + `"}`: "line 1: the value is 105 bytes long",
 		good + strings.Repeat("x", maxLine+1):                         "line 2: the line is longer",
-		good + good + `{"key":"k","value":"other"}`:                   "line 3: this key has a different value on line 2",
+		good + good + `{"key":"k","value":"other"}`:                   "line 3: this key has a different value",
 
 		text + good: "line 7: the export has ended",
 		good + text: "line 2: an export begins in the middle",
@@ -121,7 +121,8 @@ func TestCheckRepeats_FindsKeyInAnyPass(t *testing.T) {
 	for i := range keys {
 		repeated := text.String() + fmt.Sprintf(`{"key":"%d","value":"other"}`, i)
 		in := Input{Keys: keys + 1, text: strings.NewReader(repeated), limits: testLimits}
-		require.EqualError(t, in.checkRepeats(perPass), fmt.Sprint("line 21: this key has a different value on line ", i+1))
+		want := fmt.Sprint("line 21: this key has a different value on line ", i+1)
+		require.EqualError(t, in.checkRepeats(perPass), want)
 	}
 }
 

@@ -41,7 +41,8 @@ func (c *Cursors[T]) Open(value T) (id uint64, ok bool) {
 		c.open = map[uint64]*cursor[T]{}
 	}
 	id = 1 + rand.Uint64N(1<<53) // exact even for a client that reads numbers as floating point
-	c.open[id] = &cursor[T]{value: value, used: time.Now(), expiry: time.AfterFunc(CursorLifetime, func() { c.Close(id) })}
+	expiry := time.AfterFunc(CursorLifetime, func() { c.Close(id) })
+	c.open[id] = &cursor[T]{value: value, used: time.Now(), expiry: expiry}
 	return id, true
 }
 
