@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -116,6 +117,7 @@ func (c *fakeCluster) rejectClients(message string) {
 			defer there.Close()
 			api.NewLineReader(there).Next() // wait for the request, so that sending it can't fail
 			json.NewEncoder(there).Encode(api.Response{Error: api.Errorf(api.Unavailable, "%s", message)})
+			io.Copy(io.Discard, there) // a further request must not fail either, before the client has read the error
 		})
 		return here, nil
 	}
