@@ -93,7 +93,7 @@ func (c *Client) Export(connect func() Source, readLog func(path string) (Source
 	return e.toFile(name)
 }
 
-// toStdout doesn't catch signals, because there is nothing to clean up, and a full pipe could block it for good.
+// toStdout doesn't catch signals, because there is nothing to clean up, and a full pipe could block it forever.
 func (e *export) toStdout() error {
 	out := e.Stdout
 	if e.onTerminal() {

@@ -81,7 +81,7 @@ type session struct {
 	Experiment string
 }
 
-// hasColumns reports whether a line of output is a row of a table, which mustn't wrap.
+// hasColumns reports whether a line of output is a row of a table, which must not wrap.
 func hasColumns(line string) bool {
 	return strings.Contains(strings.TrimSpace(line), "  ")
 }
