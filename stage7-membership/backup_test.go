@@ -228,9 +228,9 @@ func TestExport_ReadsLogWithoutChangingIt(t *testing.T) {
 	rule.Is(t, "export -data applies a released log's snapshot and entries, and leaves even a torn file as it is")
 
 	const text = "two\nlines, \"quotes\", <é>"
-	log, err := os.ReadFile("server/testdata/format7.log")
+	log, err := os.ReadFile("server/testdata/released.log")
 	require.NoError(t, err)
-	log = append(log, "torn"...)
+	log = append(log, "\n\n\ntorn"...) // a torn write in the padding
 	dir := t.TempDir()
 	path := files.LogPath(dir)
 	require.NoError(t, os.WriteFile(path, log, 0o644))

@@ -1,6 +1,9 @@
 package server
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"testing"
 
@@ -23,7 +26,7 @@ func TestReleased_LogOpensWhole(t *testing.T) {
 	cluster, err := members.Parse("n1,n2,n3")
 	require.NoError(t, err)
 
-	_, saved, err := storage.Open(diskWith(t, "format4.log"), "data", members.Fingerprint(cluster), "n1")
+	_, saved, err := storage.Open(diskWith(t, "released.log"), "data", members.Fingerprint(cluster), "n1")
 	require.NoError(t, err)
 
 	require.Equal(t, raft.HardState{Term: 3}, saved.HardState)
@@ -76,11 +79,21 @@ func decodeEntries(t *testing.T, entries []raft.Entry) (all []decodedEntry) {
 	return all
 }
 
-// diskWith returns a disk whose directory "data" holds the named file from testdata as its log.
+// releasedSums holds the SHA-256 of each file in testdata as the released program wrote it.
+var releasedSums = map[string]string{
+	"released.log": "6e7d1fd28731e5acd9b73e05d742ce0ff18a15e4d1bc7285c021b038c3159a0c",
+}
+
+// diskWith returns a disk whose directory "data" holds the named file from testdata as its log. It restores the empty
+// lines with which the program had padded the file.
 func diskWith(t *testing.T, name string) *memdisk.Disk {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
 	require.NoError(t, err)
+
+	const releasedSize = 64 << 10
+	text = append(text, bytes.Repeat([]byte("\n"), releasedSize-len(text))...)
+	require.Equal(t, releasedSums[name], fmt.Sprintf("%x", sha256.Sum256(text)), "%s must not be changed", name)
 
 	disk := memdisk.New(1)
 	require.NoError(t, disk.Mkdir("data"))

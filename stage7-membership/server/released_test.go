@@ -1,6 +1,9 @@
 package server
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"os"
 	"testing"
 
@@ -28,7 +31,7 @@ func TestReleased_LogOpensWhole(t *testing.T) {
 	}
 	three := four[:3]
 
-	wal, saved, err := storage.Open(diskWith(t, "format7.log"), "data", "n1", newNodeID("n1"))
+	wal, saved, err := storage.Open(diskWith(t, "released.log"), "data", "n1", newNodeID("n1"))
 	require.NoError(t, err)
 
 	require.Equal(t, storage.Identity{ID: three[0].ID, Cluster: "d84124527a6636a6"}, wal.Identity())
@@ -53,7 +56,7 @@ func TestReleased_LogOpensWhole(t *testing.T) {
 func TestReleased_RecoveredLogKeepsNewIdentity(t *testing.T) {
 	rule.Is(t, "an identity that a released program has saved in a record replaces the one in the log's header")
 
-	wal, _, err := storage.Open(diskWith(t, "format7-recovered.log"), "data", "n1", newNodeID("n1"))
+	wal, _, err := storage.Open(diskWith(t, "recovered.log"), "data", "n1", newNodeID("n1"))
 	require.NoError(t, err)
 
 	require.Equal(t, storage.Identity{ID: "n1#3567719517e7839a", Cluster: "e480978fdfb2a674"}, wal.Identity())
@@ -118,11 +121,22 @@ func decodeEntries(t *testing.T, entries []raft.Entry) (all []decodedEntry) {
 	return all
 }
 
-// diskWith returns a disk whose directory "data" holds the named file from testdata as its log.
+// releasedSums holds the SHA-256 of each file in testdata as the released program wrote it.
+var releasedSums = map[string]string{
+	"released.log":  "38e27cd8a2554c23b062babf9e1fa2a35dc64e3940e21fabe865ddf4ff240d19",
+	"recovered.log": "20d81309447b0669990ae24ef8c2f14d5892ff2dc01a2819f2c75e2a2d62c39b",
+}
+
+// diskWith returns a disk whose directory "data" holds the named file from testdata as its log. It restores the empty
+// lines with which the program had padded the file.
 func diskWith(t *testing.T, name string) *memdisk.Disk {
 	t.Helper()
 	text, err := os.ReadFile("testdata/" + name)
 	require.NoError(t, err)
+
+	const releasedSize = 64 << 10
+	text = append(text, bytes.Repeat([]byte("\n"), releasedSize-len(text))...)
+	require.Equal(t, releasedSums[name], fmt.Sprintf("%x", sha256.Sum256(text)), "%s must not be changed", name)
 	return diskWithLog(t, text)
 }
 
