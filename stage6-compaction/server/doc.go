@@ -13,4 +13,5 @@
 //	messages.go    encodes and decodes the messages between nodes
 //	safety.go      warns if a message proves that a safety property is broken
 //	snapshots.go   snapshots, which are written in the background
+//	chunks.go      reads a snapshot back from the disk for a follower
 package server

@@ -16,7 +16,7 @@ import (
 
 // The disks were restored from different moments.
 
-func TestHistory_FollowerWithOtherHistoryStops(t *testing.T) {
+func TestDigest_FollowerWithOtherHistoryStops(t *testing.T) {
 	rule.Is(t, "a follower whose entry differs from the leader's entry with the same index and term stops and keeps "+
 		"a copy of its log, even if identical writes and no-ops follow that entry; replacing the follower repairs "+
 		"the cluster")
@@ -38,7 +38,7 @@ func TestHistory_FollowerWithOtherHistoryStops(t *testing.T) {
 	}
 }
 
-func TestHistory_LeaderWithOtherHistoryServesNothing(t *testing.T) {
+func TestDigest_LeaderWithOtherHistoryServesNothing(t *testing.T) {
 	rule.Is(t, "if the node with the other history wins an election, its followers stop, so it can't serve that "+
 		"history; restarting them without it and replacing it repairs the cluster")
 
@@ -67,7 +67,7 @@ func TestHistory_LeaderWithOtherHistoryServesNothing(t *testing.T) {
 	})
 }
 
-func TestHistory_ComparesEntriesThatArriveAgain(t *testing.T) {
+func TestDigest_ComparesEntriesThatArriveAgain(t *testing.T) {
 	rule.Is(t, "a message without a digest is accepted, unless the current leader has sent an entry that differs "+
 		"from the follower's entry with the same index and term")
 

@@ -54,10 +54,10 @@ func (n *Node) digestFor(m raft.Message) *digest {
 	return &digest{First: first, Sum: sum}
 }
 
-// checkHistory returns an error if m proves that the leader and this node have different entries under one index and
+// checkLogMatching returns an error if m proves that the leader and this node have different entries under one index and
 // term. Neither can know which history is the right one, so this node must stop before it acknowledges or applies
 // anything more.
-func (n *Node) checkHistory(m envelope) error {
+func (n *Node) checkLogMatching(m envelope) error {
 	if m.AppendEntries == nil || m.Term < n.core.Status().Term {
 		return nil // the core rejects a deposed leader's message anyway
 	}
