@@ -295,6 +295,7 @@ type node struct {
 	t       testing.TB
 	options raft.Options
 	disk    disk
+	files   *snapshotFiles
 	applied []raft.Entry       // the entries applied since the last start
 	onReady func(raft.Ready)   // if set, it's called with each Ready right after saving
 	onSend  func(raft.Message) // if set, it's called with each message at the moment when it's sent
@@ -323,6 +324,7 @@ func newNode(t testing.TB, id string, size int, d disk, options ...option) *node
 // start starts or restarts the node from its disk.
 func (n *node) start() {
 	n.Raft = raft.New(n.options, n.disk.hard, n.disk.snapshot, slices.Clone(n.disk.log))
+	n.files = newSnapshotFiles(n.disk.snapshot)
 	n.applied = nil
 }
 
@@ -373,6 +375,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 			return sent
 		}
 		rd = next
+		n.files.fillIn(n.Raft, &rd)
 
 		sent = append(sent, n.send(rd.Appends)...)
 		n.save(rd)
@@ -396,6 +399,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 // The returned Messages include the Appends.
 func (n *node) ready() raft.Ready {
 	rd, _ := n.Ready()
+	n.files.fillIn(n.Raft, &rd)
 	n.save(rd)
 	rd.Messages = slices.Concat(rd.Appends, rd.Messages)
 	return rd
@@ -1044,6 +1048,14 @@ func snapshotAt(index raft.Index, term raft.Term) raft.Snapshot {
 	return raft.Snapshot{LastIncludedIndex: index, LastIncludedTerm: term, Data: []byte(snapshotData)}
 }
 
+// takeSnapshot compacts the log as the server does once it has written s to a file.
+func (n *node) takeSnapshot(s raft.Snapshot, keep int) (tooSlow []string) {
+	previous := n.Status().SnapshotIndex
+	n.files.save(s)
+	n.Compact(withoutData(s), len(s.Data), keep)
+	return n.SlowFollowers(previous)
+}
+
 // positionOf returns the index and term of the last entry that a snapshot covers.
 func positionOf(s raft.Snapshot) raft.Entry {
 	return raft.Entry{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}
@@ -1060,6 +1072,7 @@ func chunk(s raft.Snapshot, format string, args ...any) raft.Message {
 		LastIncludedIndex: s.LastIncludedIndex,
 		LastIncludedTerm:  s.LastIncludedTerm,
 		Offset:            from,
+		Length:            to - from,
 		Data:              s.Data[from:to],
 		Done:              to == len(s.Data),
 	}}

@@ -46,7 +46,7 @@ func (p *progress) inspect(id string) Progress {
 	i := Progress{Node: id, NextIndex: p.nextIndex, MatchIndex: p.matchIndex, AckedRound: p.ackedRound}
 	if p.snapshot != nil {
 		i.SnapshotOffset = p.snapshot.offset
-		i.SnapshotSize = p.snapshot.snapshot.size()
+		i.SnapshotSize = p.snapshot.size
 	}
 	return i
 }

@@ -181,7 +181,7 @@ func TestPipeline_OutdatedRejectionStartsNoSnapshot(t *testing.T) {
 			leader.Step(follower.ask(must, m))
 		}
 		leader.handleReady()
-		leader.Compact(snapshotAt(5, 1), 0)
+		leader.takeSnapshot(snapshotAt(5, 1), 0)
 
 		requireSent(must, sentTo("n2", leader.step(late)))
 		rule.Equal(must, "n2's matchIndex", 5, leader.progressOf("n2").MatchIndex)
@@ -199,7 +199,7 @@ func TestPipeline_LostRepliesStartNoSnapshot(t *testing.T) {
 		follower.step(m)
 	}
 	leader.step(sentBy("n3", "t1 appended 4"))
-	leader.Compact(snapshotAt(4, 1), 0)
+	leader.takeSnapshot(snapshotAt(4, 1), 0)
 
 	sent := leader.step(follower.ask(must, nextHeartbeat(leader)[0]))
 	requireSent(must, sent, "n2: t1 append prev=4@1 [5@1] commit=4")
@@ -212,7 +212,7 @@ func TestPipeline_HeartbeatFollowsCompactedBatch(t *testing.T) {
 	_, n := newClusterWithLeader(t, 3)
 	write(n)
 	n.step(sentBy("n2", "t1 appended 2"))
-	n.Compact(snapshotAt(2, 1), 0)
+	n.takeSnapshot(snapshotAt(2, 1), 0)
 
 	requireSent(must, sentTo("n3", n.tick(heartbeatTicks)), "n3: t1 append prev=2@1 [] commit=2")
 

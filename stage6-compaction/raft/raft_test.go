@@ -388,7 +388,7 @@ func FuzzStep(f *testing.F) {
 		leader.step(sentBy("n2", "t4 appended 3"))
 		leader.step(sentBy("n3", "t4 appended 3"))
 		leader.disk.snapshot = snapshotAt(2, 1)
-		leader.Compact(leader.disk.snapshot, 0)
+		leader.takeSnapshot(leader.disk.snapshot, 0)
 		for range 5 { // extend the log to cover the indexes that the seeds use
 			leader.propose("a")
 		}
@@ -432,7 +432,7 @@ func TestMessage_JSON(t *testing.T) {
 		{voteReply("n2", 4, grant), `"voted":{"granted":true}`},
 		{voteReply("n2", 4, reject), `"voted":{"granted":false}`},
 		{sentBy("n2", "t4 snapshot 5@2, 2 bytes from 8, the last"),
-			`"snapshot":{"last_index":5,"last_term":2,"offset":8,"data":"aWo=","done":true}`},
+			`"snapshot":{"last_index":5,"last_term":2,"offset":8,"length":2,"data":"aWo=","done":true}`},
 		{probe, `"snapshot":{"last_index":5,"last_term":2,"offset":4,"round":18446744073709551615}`},
 		{chunkReply("n2", 4, raft.InstallSnapshotReply{LastIncludedIndex: 5, Offset: 8, Round: math.MaxUint64}),
 			`"installed":{"last_index":5,"offset":8,"round":18446744073709551615}`},

@@ -26,7 +26,7 @@ func TestSnapshotMetadata_FollowsCommitted(t *testing.T) {
 		n.Ready()
 	}
 
-	n.Compact(snapshotAt(2, 1), 0)
+	n.takeSnapshot(snapshotAt(2, 1), 0)
 	want := snapshotAt(3, 2)
 	want.Data = nil
 	rule.Equal(must.Given("then", "entries 1 and 2 are compacted"), "the result", want, n.SnapshotMetadata())
@@ -38,7 +38,7 @@ func TestCompact_SingleNodeAfterEachEntry(t *testing.T) {
 	for range 10 {
 		e := c.propose("n1", "a")
 		s := n.SnapshotMetadata()
-		n.Compact(s, 0)
+		n.takeSnapshot(s, 0)
 		requireEntries(must, "the log", nil, n.Entries(0))
 
 		restarted := newNode(t, "n1", 1, disk{hard: n.disk.hard, snapshot: s, log: n.Log()})
@@ -53,10 +53,10 @@ func TestCompact_IgnoresOlderSnapshot(t *testing.T) {
 	must := rule.New(t, "Compact ignores a snapshot that isn't newer than the node's current one").
 		Given("n1", "has the snapshot 4@1, and has kept all its entries")
 	n := newFollowerWithCommit(t, "1 1 1 1 1", 5)
-	n.Compact(snapshotAt(4, 1), 1<<20)
+	n.takeSnapshot(snapshotAt(4, 1), 1<<20)
 
 	for _, index := range []raft.Index{3, 4} {
-		n.Compact(snapshotAt(index, 1), 0)
+		n.takeSnapshot(snapshotAt(index, 1), 0)
 
 		must := must.Given("then", "Compact gets the snapshot %d@1", index)
 		rule.Equal(must, "the snapshot's index", 4, n.Status().SnapshotIndex)
@@ -71,13 +71,13 @@ func TestCompact_WhileReceivingSnapshot(t *testing.T) {
 	n := newFollowerWithCommit(t, "1 1 1", 3)
 
 	n.step(chunk(s, "t4 bytes 0 to 4"))
-	n.Compact(snapshotAt(3, 1), 0)
+	n.takeSnapshot(snapshotAt(3, 1), 0)
 	requireCompacted(must, n, 3)
 	n.step(chunk(s, "t4 bytes 4 to 10"))
 	rule.Equal(must, "the installed snapshot", s, n.disk.snapshot)
 
 	must = must.Given("then", "Compact gets the snapshot 4@1")
-	n.Compact(snapshotAt(4, 1), 0)
+	n.takeSnapshot(snapshotAt(4, 1), 0)
 	rule.Equal(must, "the snapshot's index", 5, n.Status().SnapshotIndex)
 	requireCompacted(must, n, 5)
 }
@@ -219,7 +219,7 @@ func TestCompact_KeepsBytesForSlowFollowers(t *testing.T) {
 		n := newNode(t, "n1", 3, disk{hard: raft.HardState{Term: 4}, snapshot: snapshotAt(3, 1), log: log})
 		n.step(sentBy("n2", "t4 append prev=8@1 [] commit=8"))
 
-		n.Compact(snapshotAt(tt.snapshot, 1), tt.keep)
+		n.takeSnapshot(snapshotAt(tt.snapshot, 1), tt.keep)
 		requireCompacted(must, n, tt.want)
 		requireEntries(must, "the rest of the log", log[tt.want-3:], n.Log()[1:])
 		rule.Equal(must, "the snapshot's index", tt.snapshot, n.Status().SnapshotIndex)
@@ -232,7 +232,7 @@ func TestLog_ResultIsNeverOverwritten(t *testing.T) {
 	must := rule.New(t,
 		"Log returns a new slice, so the node and the caller can't overwrite each other's elements")
 	n := newFollowerWithCommit(t, "1 1 1 1", 2)
-	n.Compact(snapshotAt(2, 1), 0)
+	n.takeSnapshot(snapshotAt(2, 1), 0)
 	log := n.Log()
 
 	log[1].Term = 9 // before the append, which may make a copy of its own
@@ -252,11 +252,11 @@ func followersWithSnapshot(t testing.TB, row string, s raft.Snapshot) map[string
 	}
 
 	once := newFollowerWithCommit(t, row, index)
-	once.Compact(s, 0)
+	once.takeSnapshot(s, 0)
 
 	twice := newFollowerWithCommit(t, row, index)
-	twice.Compact(snapshotAt(1, log[0].Term), 0)
-	twice.Compact(s, 0)
+	twice.takeSnapshot(snapshotAt(1, log[0].Term), 0)
+	twice.takeSnapshot(s, 0)
 
 	installed := newFollower(t, 4, "")
 	installed.step(chunk(s, "t4 bytes 0 to %d", len(s.Data)))

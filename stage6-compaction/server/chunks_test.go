@@ -98,9 +98,8 @@ func TestChunks_BadSnapshotIsNeverInstalled(t *testing.T) {
 	}
 }
 
-func TestChunks_EmptyLastChunkIsFilledIn(t *testing.T) {
-	rule.Is(t, "if a core sends a whole snapshot in one message without its data, the follower gets the data, and not "+
-		"an empty store")
+func TestChunks_MayHaveAnyLength(t *testing.T) {
+	rule.Is(t, "if a core sends a whole snapshot as one chunk, the follower gets all of its data")
 
 	synctest.Test(t, func(t *testing.T) {
 		c := newCompacted(t, 3, "n3")
@@ -113,6 +112,7 @@ func TestChunks_EmptyLastChunkIsFilledIn(t *testing.T) {
 
 		whole := raft.InstallSnapshot{LastIncludedIndex: s.SnapshotIndex, LastIncludedTerm: s.Term, Done: true}
 		n.locked(func() {
+			whole.Length = n.wal.SnapshotSize()
 			n.send([]raft.Message{{From: s.ID, To: "n3", Term: s.Term, InstallSnapshot: &whole}})
 		})
 

@@ -153,7 +153,7 @@ func TestSnapshotMetadata_HasConfigurationOfItsIndex(t *testing.T) {
 		rule.Equal(must, "the snapshot's configuration", voters(want), n.SnapshotMetadata().Config)
 
 		if applied == 3 {
-			n.Compact(n.SnapshotMetadata(), 0)
+			n.takeSnapshot(n.SnapshotMetadata(), 0)
 			rule.Equal(must, "once its entry is gone, the configuration", voters(want), n.SnapshotMetadata().Config)
 			n.requireConfig(must, voters("n1"))
 		}
@@ -243,7 +243,7 @@ func TestLog_ConfigurationsCountTowardsLimit(t *testing.T) {
 		rule.Equal(must, "the number of entries in Ready.Committed", fit, len(rd.Committed))
 
 		n.handleReady()
-		n.Compact(n.SnapshotMetadata(), 2*size-missing)
+		n.takeSnapshot(n.SnapshotMetadata(), 2*size-missing)
 		rule.Equal(must, "the number of entries that are kept", fit, len(n.Entries(0)))
 	}
 }

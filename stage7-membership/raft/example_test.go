@@ -11,8 +11,9 @@ import (
 // A counter is a minimal node whose commands are numbers and whose state machine is their sum. Its disk is simulated in
 // memory.
 type counter struct {
-	core *raft.Raft
-	sum  int
+	core    *raft.Raft
+	sum     int
+	sending map[string][]byte // the snapshot that each follower is receiving
 
 	hard     raft.HardState // on disk
 	snapshot raft.Snapshot  // on disk
@@ -26,7 +27,7 @@ func newCounter(id string, hard raft.HardState, snapshot raft.Snapshot, log []ra
 		Random:         func(int) int { return 0 },
 	}
 
-	c := &counter{hard: hard}
+	c := &counter{hard: hard, sending: map[string][]byte{}}
 	c.core = raft.New(options, hard, snapshot, log)
 	c.log = c.core.Log()
 	c.restore(snapshot)
@@ -43,16 +44,31 @@ func (c *counter) handleReady(send func(raft.Message)) {
 		}
 
 		for _, m := range rd.Appends {
-			send(m)
+			send(c.fillIn(m))
 		}
 		c.save(rd)
 		for _, m := range rd.Messages {
-			send(m)
+			send(c.fillIn(m))
 		}
 		for _, e := range rd.Committed {
 			c.apply(e)
 		}
 	}
+}
+
+// fillIn adds the data to a message that carries a chunk of a snapshot.
+func (c *counter) fillIn(m raft.Message) raft.Message {
+	s := m.InstallSnapshot
+	if s == nil {
+		return m
+	}
+
+	// A transfer continues with the snapshot that it began with, even if there is a newer one by now.
+	if s.LastIncludedIndex == c.snapshot.LastIncludedIndex {
+		c.sending[m.To] = c.snapshot.Data
+	}
+	s.Data = c.sending[m.To][s.Offset : s.Offset+s.Length]
+	return m
 }
 
 func (c *counter) save(rd raft.Ready) {
@@ -85,7 +101,7 @@ func (c *counter) apply(e raft.Entry) {
 func (c *counter) compact() {
 	c.snapshot = c.core.SnapshotMetadata()
 	c.snapshot.Data = fmt.Append(nil, c.sum)
-	c.core.Compact(c.snapshot, 0)
+	c.core.Compact(c.snapshot, len(c.snapshot.Data), 0)
 	c.log = c.core.Log()
 }
 
@@ -159,7 +175,8 @@ func Example_snapshot() {
 	// leader again: 9
 }
 
-// A three-node cluster keeps working as long as two nodes are up. At the end, the leader serves a linearizable read.
+// A three-node cluster keeps working as long as two nodes are up. At the end, the leader serves a linearizable read,
+// and sends its snapshot to the node that was down.
 func Example_threeNodes() {
 	members := []raft.Member{{ID: "n1"}, {ID: "n2"}, {ID: "n3"}}
 	nodes := map[string]*counter{"n1": bootstrap("n1", members...)}
@@ -219,6 +236,13 @@ func Example_threeNodes() {
 	applied := nodes["n2"].core.Status().AppliedIndex
 	fmt.Println("linearizable read:", nodes["n2"].sum, acked >= round && applied >= index)
 
+	nodes["n2"].compact() // n1 now needs a snapshot, because the entries that it missed are gone
+	for range 2 {
+		nodes["n2"].core.Tick()
+		run("n1", "n2", "n3")
+	}
+	sums("after n1 has returned")
+
 	// Output:
 	// 2 0 0 committed, but the followers don't know yet
 	// 2 2 2 after a heartbeat
@@ -226,4 +250,5 @@ func Example_threeNodes() {
 	// not the leader
 	// 5 9 9 without n1
 	// linearizable read: 9 true
+	// 9 9 9 after n1 has returned
 }

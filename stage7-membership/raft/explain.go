@@ -108,7 +108,7 @@ func (reply *RequestVoteReply) describe() string {
 
 func (s *InstallSnapshot) describe() string {
 	text := fmt.Sprintf("snapshot %d@%d, %d bytes from %d",
-		s.LastIncludedIndex, s.LastIncludedTerm, len(s.Data)+s.ToLoad, s.Offset)
+		s.LastIncludedIndex, s.LastIncludedTerm, max(s.Length, len(s.Data)), s.Offset)
 	if s.Done {
 		text += ", the last"
 	}

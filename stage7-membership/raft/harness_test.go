@@ -328,6 +328,7 @@ type node struct {
 	t       testing.TB
 	options raft.Options
 	disk    disk
+	files   *snapshotFiles
 	applied []raft.Entry       // the entries applied since the last start
 	onReady func(raft.Ready)   // if set, it's called with each Ready right after saving
 	onSend  func(raft.Message) // if set, it's called with each message at the moment when it's sent
@@ -360,6 +361,7 @@ func newNode(t testing.TB, id string, size int, d disk, options ...option) *node
 // start starts or restarts the node from its disk.
 func (n *node) start() {
 	n.Raft = raft.New(n.options, n.disk.hard, n.disk.snapshot, slices.Clone(n.disk.log))
+	n.files = newSnapshotFiles(n.disk.snapshot)
 	n.applied = nil
 }
 
@@ -423,6 +425,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 			return sent
 		}
 		rd = next
+		n.files.fillIn(n.Raft, &rd)
 
 		sent = append(sent, n.send(rd.Appends)...)
 		n.save(rd)
@@ -446,6 +449,7 @@ func (n *node) handleReady() (sent []raft.Message) {
 // The returned Messages include the Appends.
 func (n *node) ready() raft.Ready {
 	rd, _ := n.Ready()
+	n.files.fillIn(n.Raft, &rd)
 	n.save(rd)
 	rd.Messages = slices.Concat(rd.Appends, rd.Messages)
 	return rd
@@ -1104,6 +1108,14 @@ func snapshotAt(index raft.Index, term raft.Term) raft.Snapshot {
 	}
 }
 
+// takeSnapshot compacts the log as the server does once it has written s to a file.
+func (n *node) takeSnapshot(s raft.Snapshot, keep int) (tooSlow []string) {
+	previous := n.Status().SnapshotIndex
+	n.files.save(s)
+	n.Compact(withoutData(s), len(s.Data), keep)
+	return n.SlowFollowers(previous)
+}
+
 // positionOf returns the index and term of the last entry that a snapshot covers.
 func positionOf(s raft.Snapshot) raft.Entry {
 	return raft.Entry{Index: s.LastIncludedIndex, Term: s.LastIncludedTerm}
@@ -1121,6 +1133,7 @@ func chunk(s raft.Snapshot, format string, args ...any) raft.Message {
 		LastIncludedTerm:  s.LastIncludedTerm,
 		Config:            s.Config,
 		Offset:            from,
+		Length:            to - from,
 		Data:              s.Data[from:to],
 		Done:              to == len(s.Data),
 	}}

@@ -216,7 +216,7 @@ func TestLearner_AbandonedWhenSnapshotKeepsStartingOver(t *testing.T) {
 				n.ack(n.propose("a").Index, "n2 n3")
 				s := n.SnapshotMetadata()
 				s.Data = []byte("state")
-				n.Compact(s, 0)
+				n.takeSnapshot(s, 0)
 			}
 			n.handleReady()
 		}

@@ -3,6 +3,8 @@ package raft
 // A Ready is a to-do list for the node's event loop, which must handle the fields in order and finish each one before
 // it starts the next. If a step fails, the node must stop. The slices are read-only.
 //
+// The core doesn't have its snapshot's data, so the caller must fill in each InstallSnapshot that it sends.
+//
 // A Ready doesn't report changes of role or leader. To detect them, check Status after each call to Ready, even if ok
 // was false.
 type Ready struct {
@@ -54,8 +56,7 @@ func (r *Raft) Ready() (rd Ready, ok bool) {
 
 	// What to save.
 	rd.HardState = r.takeHardState()
-	rd.Snapshot = r.installedSnapshot
-	r.installedSnapshot = nil
+	rd.Snapshot = r.takeSnapshot()
 	rd.Entries = r.log.takeUnstable()
 
 	// What to send.
@@ -90,6 +91,19 @@ func (r *Raft) takeHardState() *HardState {
 
 	r.saved = hard
 	return new(hard)
+}
+
+// takeSnapshot returns the snapshot that has been installed since the last call, or nil. From then on, only the caller
+// has its data.
+func (r *Raft) takeSnapshot() *Snapshot {
+	s := r.installedSnapshot
+	if s == nil {
+		return nil
+	}
+
+	r.installedSnapshot = nil
+	r.rememberSnapshot(*s, len(s.Data))
+	return s
 }
 
 // takeCommitted returns the next entries that must be applied, up to Options.MaxBatch bytes, and advances lastApplied

@@ -390,6 +390,14 @@ func TestInstallSnapshot_IgnoresInvalidMessages(t *testing.T) {
 	requireIgnored(must, newFollower(t, 4, ""), sentBy("n2", "t4 snapshot 5@5, 10 bytes from 0, the last"))
 }
 
+func TestInstallSnapshot_IgnoresChunkThatWasNotFilledIn(t *testing.T) {
+	must := rule.New(t, "a chunk that lacks its data is ignored, so that it can't pass for a snapshot of an empty store")
+	m := chunk(snapshotAt(5, 2), "t4 bytes 0 to 10")
+	m.InstallSnapshot.Data = nil
+
+	requireIgnored(must, newFollower(t, 4, ""), m)
+}
+
 // givenChunk adds a node's state and an incoming chunk to the failure report.
 func givenChunk(must rule.T, n *node, m raft.Message) rule.T {
 	return must.Given("n1", "%v", n).Given("from "+m.From, "%v", m)

@@ -51,29 +51,24 @@ func (n *Node) runLoader(snapshot *files.SnapshotReader, chunks <-chan envelope)
 	defer snapshot.Close()
 
 	for e := range chunks {
-		chunk, err := loadChunk(snapshot, *e.InstallSnapshot)
-		if err != nil {
+		if err := loadChunk(snapshot, e.InstallSnapshot); err != nil {
 			n.mu.Lock()
 			n.stop(cmp.Or(n.err, err))
 			n.mu.Unlock()
 			return
 		}
-
-		e.InstallSnapshot = &chunk
 		n.sendLine(e)
 	}
 }
 
-// loadChunk returns s with its data. A last chunk always extends to the end of the snapshot, even if ToLoad is 0,
-// because a follower would take an empty one for a complete snapshot of an empty store.
-func loadChunk(snapshot *files.SnapshotReader, s raft.InstallSnapshot) (_ raft.InstallSnapshot, err error) {
-	switch {
-	case s.Done:
-		s.Data, err = snapshot.Chunk(s.Offset, snapshot.Size())
-	case s.ToLoad > 0:
-		s.Data, err = snapshot.Chunk(s.Offset, s.Offset+s.ToLoad)
+// loadChunk fills in the bytes that the core has chosen.
+func loadChunk(snapshot *files.SnapshotReader, s *raft.InstallSnapshot) (err error) {
+	if s.Length == 0 {
+		return nil // a heartbeat
 	}
-	return s, err
+
+	s.Data, err = snapshot.Chunk(s.Offset, s.Offset+s.Length)
+	return err
 }
 
 // stopIdleLoaders stops the loaders whose transfers have ended, or all of them if the node has stopped. That closes

@@ -103,14 +103,14 @@ func (r *Raft) SnapshotMetadata() Snapshot {
 	return Snapshot{LastIncludedIndex: r.applied.Index, LastIncludedTerm: r.applied.Term}
 }
 
-func (r *Raft) Compact(s Snapshot, keep int) (tooSlow []string) {
+// Compact gives the learner's core a snapshot of the right size. That core expects to hold the data, but stage 6's
+// server has written it straight to a file. Blank data will do, because the server fills in every chunk from that file.
+func (r *Raft) Compact(s Snapshot, size, keep int) {
+	s.Data = make([]byte, size)
 	r.Raft.Compact(s)
-	return nil
 }
 
-// KeepSnapshotOnDisk does nothing. If the learner's core was given a snapshot without data, it sends one without data,
-// and the server fills that in, as it does for any last chunk.
-func (r *Raft) KeepSnapshotOnDisk(size int) {}
+func (r *Raft) SlowFollowers(previous Index) []string { return nil }
 
 // SendsSnapshotTo returns false, because the learner's core always sends its latest snapshot, in a single message.
 func (r *Raft) SendsSnapshotTo(id string) bool { return false }
@@ -170,8 +170,8 @@ type InstallSnapshot struct {
 	LastIncludedIndex Index  `json:"last_index"`
 	LastIncludedTerm  Term   `json:"last_term"`
 	Offset            int    `json:"offset"`
+	Length            int    `json:"length"`
 	Data              []byte `json:"data"`
-	ToLoad            int    `json:"-"`
 	Done              bool   `json:"done"`
 	Round             uint64 `json:"round"`
 }
@@ -229,6 +229,7 @@ func fromReader(m reader.Message) Message {
 		out.InstallSnapshot = &InstallSnapshot{
 			LastIncludedIndex: i.Snapshot.LastIncludedIndex,
 			LastIncludedTerm:  i.Snapshot.LastIncludedTerm,
+			Length:            len(i.Snapshot.Data),
 			Data:              i.Snapshot.Data,
 			Done:              true,
 			Round:             i.Round,

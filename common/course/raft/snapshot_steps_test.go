@@ -26,7 +26,7 @@ func TestCompact_DeletesCoveredEntries(t *testing.T) {
 
 	for _, last := range []raft.Entry{log[1], log[2], log[4]} {
 		must = must.Given("then", "Compact gets the snapshot %v", last)
-		n.Compact(snapshotAt(last.Index, last.Term), 0)
+		n.takeSnapshot(snapshotAt(last.Index, last.Term), 0)
 
 		requireIndices(must, n, indices{snapshot: last.Index, commit: log[4], last: log[4]})
 		for after := range raft.Index(7) {
@@ -41,11 +41,11 @@ func TestCompact_NeverGoesBack(t *testing.T) {
 	must := rule.New(t, "Compact ignores an outdated snapshot, because a newer one may have arrived from the leader").
 		Given("n1", "follower with the log 1 1 1 1 1, all of it applied, and then compacted up to 4@1")
 	n := newFollowerWithCommit(t, "1 1 1 1 1", 5)
-	n.Compact(snapshotAt(4, 1), 0)
+	n.takeSnapshot(snapshotAt(4, 1), 0)
 
 	for _, index := range []raft.Index{4, 2} {
 		must := must.Given("then", "Compact gets the snapshot %d@1", index)
-		n.Compact(snapshotAt(index, 1), 0)
+		n.takeSnapshot(snapshotAt(index, 1), 0)
 
 		requireIndices(must, n, indices{snapshot: 4, commit: at(5, 1), last: at(5, 1)})
 		requireEntries(must, "Entries(0)", entriesAfter(4, "1"), n.Entries(0))
@@ -434,7 +434,7 @@ func givenSnapshot(must rule.T, n *node, m raft.Message) rule.T {
 func (n *node) compact(s raft.Snapshot) {
 	n.disk.snapshot = s
 	n.disk.log = slices.DeleteFunc(n.disk.log, func(e raft.Entry) bool { return e.Index <= s.LastIncludedIndex })
-	n.Compact(s, 0)
+	n.takeSnapshot(s, 0)
 }
 
 // compactAll snapshots and compacts everything that the node has applied.
