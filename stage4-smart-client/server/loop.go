@@ -47,7 +47,13 @@ func (n *Node) turn() error {
 	if len(n.turnWanted) > 0 {
 		<-n.turnWanted // this turn also covers any askForTurn calls made while it was waiting for the lock
 	}
-	for range len(n.inbox) {
+
+	// The clock is costly to read, so one reading serves the whole turn. It must come after the turn's messages have
+	// arrived, or a follower could take its store for fresher than it is; see staleness.unwrap.
+	arrived := len(n.inbox)
+	n.now = n.clock.Now()
+
+	for range arrived {
 		m := <-n.inbox
 		n.step(m)
 	}
@@ -72,7 +78,7 @@ func (n *Node) step(m envelope) {
 	if n.core.Status().CommitTerm != m.Term {
 		m.Age = 0 // unknown
 	}
-	n.staleness.unwrap(m, n.clock.Now())
+	n.staleness.unwrap(m, n.now)
 }
 
 // handleReady saves, sends and applies each Ready. Saving comes first, so that a crash can't take back anything that
@@ -105,7 +111,7 @@ func (n *Node) handleReady() error {
 func (n *Node) updateState() {
 	before := n.state()
 	after := &state{Status: n.core.Status()}
-	after.freshAt = n.staleness.update(after, n.core.AckedRound(), n.clock.Now())
+	after.freshAt = n.staleness.update(after, n.core.AckedRound(), n.now)
 	n.lastState.Store(after)
 
 	if !after.leads(before.Term) {

@@ -58,7 +58,7 @@ func newStaleness() staleness {
 	}
 }
 
-// wrap puts an outgoing message into an envelope stamped with the current time.
+// wrap puts an outgoing message into an envelope stamped with the given time.
 func (s *staleness) wrap(m raft.Message, now time.Time) envelope {
 	e := envelope{
 		Message: m,

@@ -42,7 +42,7 @@ var sameBytes = jsonv2.JoinOptions(
 // send encodes each message as a line of JSON and hands it to the transport, which never blocks.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		line, err := jsonv2.Marshal(n.staleness.wrap(m, n.clock.Now()), sameBytes)
+		line, err := jsonv2.Marshal(n.staleness.wrap(m, n.now), sameBytes)
 		if err != nil {
 			panic(err) // can't happen: the commands are already valid JSON
 		}

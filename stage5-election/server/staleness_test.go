@@ -83,6 +83,33 @@ func TestStaleness_CountsSuspendedTime(t *testing.T) {
 	}
 }
 
+func TestStaleness_LeaderReadsClockAfterMessagesArrive(t *testing.T) {
+	rule.Is(t, "a leader's age is never measured before the stamp that it echoes has arrived, so a leader that wakes "+
+		"from a suspend can't make a follower look fresh")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 5)
+		c.waitForHeartbeat()
+		c.isolate("n1", "n2")
+		synctest.Wait()
+		leader, follower := c.node("n1"), c.node("n2")
+		reply := raft.Message{From: c.status("n2").ID, To: c.status("n1").ID, Term: c.status("n1").Term}
+		reply.AppendEntriesReply = &raft.AppendEntriesReply{Success: true}
+
+		// A minute passes between two of the leader's turns. The second one takes n2's reply and sends an entry.
+		leader.clock.Skip(time.Minute)
+		follower.clock.Skip(time.Minute)
+		follower.locked(func() { leader.inbox <- follower.staleness.wrap(reply, follower.clock.Now()) })
+		leader.locked(func() {
+			leader.core.Propose(commandFor(put("x", "1")))
+			require.NoError(t, leader.turn())
+		})
+		c.waitForHeartbeat()
+
+		require.GreaterOrEqual(t, c.staleness("n2"), time.Minute)
+	})
+}
+
 // A deposed leader and the followers that still hear from it must not appear fresh or make other nodes appear fresh.
 func TestStaleness_GrowsUnderDeposedLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

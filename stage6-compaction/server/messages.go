@@ -42,7 +42,7 @@ var sameBytes = jsonv2.JoinOptions(
 // send hands the messages to the transport, and never blocks. A chunk of a snapshot has to be loaded from disk first.
 func (n *Node) send(messages []raft.Message) {
 	for _, m := range messages {
-		e := n.staleness.wrap(m, n.clock.Now())
+		e := n.staleness.wrap(m, n.now)
 		if m.InstallSnapshot != nil {
 			n.loadAndSend(e)
 		} else {

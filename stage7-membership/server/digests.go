@@ -47,7 +47,7 @@ func (n *Node) digestFor(m raft.Message) *digest {
 		first--
 	}
 
-	sum, known := n.sumEntries(first, last)
+	sum, known := n.sumEntries(span{m.Term, first, last})
 	if !known {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (n *Node) checkLogMatching(m envelope) error {
 	if m.AppendEntries == nil || m.Term < n.core.Status().Term {
 		return nil // the core rejects a deposed leader's message anyway
 	}
-	index, differs := n.firstDifference(m.AppendEntries, m.Digest)
+	index, differs := n.firstDifference(m)
 	if !differs {
 		return nil
 	}
@@ -72,11 +72,12 @@ func (n *Node) checkLogMatching(m envelope) error {
 	return fmt.Errorf("stopped, because its log and %s's hold different histories", leader)
 }
 
-// firstDifference looks for an entry in a that the core would take for one of its own, although their contents differ.
+// firstDifference looks for an entry in m that the core would take for one of its own, although their contents differ.
 // Entries that either node has compacted can't be compared.
-func (n *Node) firstDifference(a *raft.AppendEntries, d *digest) (index raft.Index, differs bool) {
+func (n *Node) firstDifference(m envelope) (index raft.Index, differs bool) {
+	a, d := m.AppendEntries, m.Digest
 	if prev, ok := n.core.Entry(a.PrevLogIndex); ok && prev.Term == a.PrevLogTerm && d != nil {
-		if sum, known := n.sumEntries(d.First, prev.Index); known && sum != d.Sum {
+		if sum, known := n.sumEntries(span{m.Term, d.First, prev.Index}); known && sum != d.Sum {
 			return prev.Index, true
 		}
 	}
@@ -90,15 +91,29 @@ func (n *Node) firstDifference(a *raft.AppendEntries, d *digest) (index raft.Ind
 	return 0, false
 }
 
-// sumEntries returns the checksum of the entries from first to last, or false if the log doesn't have them all.
-func (n *Node) sumEntries(first, last raft.Index) (sum uint32, known bool) {
-	for index := first; index <= last; index++ {
+// A span names the entries from first to last in the log of one term's leader. They never change during that term.
+type span struct {
+	term        raft.Term
+	first, last raft.Index
+}
+
+// sumEntries returns the checksum of the entries in s, or false if the log doesn't have them all. It remembers its last
+// result, because every heartbeat asks for the same one until the next write.
+func (n *Node) sumEntries(s span) (sum uint32, known bool) {
+	if s == n.summed {
+		return n.sum, true
+	}
+
+	for index := s.first; index <= s.last; index++ {
 		e, ok := n.core.Entry(index)
 		if !ok {
 			return 0, false
 		}
 		sum = addToSum(sum, e)
 	}
+
+	n.summed = s
+	n.sum = sum
 	return sum, true
 }
 

@@ -38,6 +38,56 @@ func TestDigest_FollowerWithOtherHistoryStops(t *testing.T) {
 	}
 }
 
+func TestDigest_FollowerReturnsWithOtherHistoryInSameTerm(t *testing.T) {
+	rule.Is(t, "every heartbeat carries a digest, so even a follower that has already matched the leader stops if it "+
+		"restarts from a disk with another history")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		early := c.copyDisk("n3")
+		c.diverge(0)
+		other := c.disks["n3"]
+		c.disks["n3"] = early
+		c.start("n3")
+		time.Sleep(reconnectTime)
+		c.requireValue("x", "new", "n3")
+		before := c.status("n2")
+
+		c.crash("n3")
+		c.disks["n3"] = other
+		c.start("n3")
+		time.Sleep(reconnectTime)
+
+		require.Equal(t, before, c.status("n2"), "this test needs the same leader and term, and no new entries")
+		c.requireStoppedByHistory("n3")
+	})
+}
+
+func TestDigest_SumFollowsReplacedEntry(t *testing.T) {
+	rule.Is(t, "once a new leader has replaced a follower's entry, its digest is compared with the new entry")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.crash("n1", "n3")
+		before := c.status("n2")
+
+		for i, value := range []string{"1", "2"} {
+			term := before.Term + 1 + raft.Term(i)
+			e := raft.Entry{Index: before.LastIndex + 1, Term: term, Command: commandFor(put("x", value))}
+			m := heartbeatAfter(entry(before.LastIndex, before.LastTerm), "n1", "n2", term)
+			m.AppendEntries.Entries = []raft.Entry{e}
+			c.deliver(m)
+
+			n := c.node("n2")
+			heartbeat := envelope{Message: heartbeatAfter(e, "n1", "n2", term), Digest: &digest{e.Index, addToSum(0, e)}}
+			n.locked(func() {
+				require.Equal(t, term, n.core.Status().LastTerm, "this test needs n2 to have the entry")
+				require.NoError(t, n.checkLogMatching(heartbeat))
+			})
+		}
+	})
+}
+
 func TestDigest_LeaderWithOtherHistoryServesNothing(t *testing.T) {
 	rule.Is(t, "if the node with the other history wins an election, its followers stop, so it can't serve that "+
 		"history; restarting them without it and replacing it repairs the cluster")
@@ -92,10 +142,15 @@ func TestDigest_ComparesEntriesThatArriveAgain(t *testing.T) {
 	})
 }
 
-// newDiverged returns a cluster in which n1 and n2 have been restored from copies, and have written x=new. n3 is down,
-// and has x=forgotten under the same index and term. In both histories, that many elections follow the write.
 func newDiverged(t *testing.T, elections int) *cluster {
 	c := newCluster(t, 3)
+	c.diverge(elections)
+	return c
+}
+
+// diverge leaves a cluster in which n1 and n2 have been restored from copies, and have written x=new. n3 is down, and
+// has x=forgotten under the same index and term. In both histories, that many elections follow the write.
+func (c *cluster) diverge(elections int) {
 	copies := map[string]*memdisk.Disk{"n1": c.copyDisk("n1"), "n2": c.copyDisk("n2")}
 	history := func(value string) {
 		c.lead("n2")
@@ -118,9 +173,8 @@ func newDiverged(t *testing.T, elections int) *cluster {
 	history("new")
 
 	s := c.status("n1")
-	require.Equal(t, entry(forgotten.LastIndex, forgotten.LastTerm), entry(s.LastIndex, s.LastTerm),
+	require.Equal(c.t, entry(forgotten.LastIndex, forgotten.LastTerm), entry(s.LastIndex, s.LastTerm),
 		"this test needs both histories to end at the same position")
-	return c
 }
 
 // copyDisk returns a new disk with a copy of a node's log.
