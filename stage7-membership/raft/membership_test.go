@@ -112,6 +112,19 @@ func TestChange_BeginsWithOldVoters(t *testing.T) {
 	}
 }
 
+func TestChange_DoesNotWaitForWrites(t *testing.T) {
+	must := rule.New(t, "an uncommitted write doesn't hold up a membership change or its cancellation, "+
+		"because a busy leader always has one")
+
+	n := newLeaderInState(t, voters("n1 n2 n3"), allCommitted)
+	n.propose("x=1")
+	requireChange(must, n, group("n1 n2 n3 n4"), nil, learners("n1 n2 n3", "n1 n2 n3 n4"))
+
+	n.ack(n.Status().LastIndex, "n2 n3") // n4 remains a learner
+	n.propose("x=2")
+	requireChange(must, n, group("n1 n2 n3"), nil, voters("n1 n2 n3"))
+}
+
 func TestChange_Errors(t *testing.T) {
 	rule.Is(t, "a leader must commit in its own term before it starts a change, and changes can't overlap "+
 		"(D§4.1 and its erratum)")

@@ -49,7 +49,10 @@ func (r *Raft) handlePreVoteReply(m Message, reply RequestVoteReply) {
 // has probably been partitioned or removed from the cluster, and adopting its term would depose a working leader (§6,
 // D§4.2.3). The leader counts as live if it's this node, or if this node heard from it less than ElectionTicks ago.
 func (r *Raft) isDisruptive(m Message) bool {
-	if m.RequestVote == nil || m.RequestVote.Force {
+	if m.RequestVote == nil {
+		return false
+	}
+	if m.RequestVote.Force {
 		return false
 	}
 
