@@ -161,6 +161,21 @@ func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
 	})
 }
 
+func TestStatus_TellsUnreachedNodeFromWipedOne(t *testing.T) {
+	rule.Is(t, "although an empty node reports no ID, the lab says that it isn't the member only if it has lost "+
+		"its disk")
+
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := startLab(t, "-election=1h")
+
+		do(t, l, "remove n3", "kill n3", "wipe n3", "restart n3", "isolate n3", "add n3 => error timeout")
+		require.NotContains(t, do(t, l, "status"), "has a new ID")
+
+		do(t, l, "heal", "add n3 => ok", "isolate n3", "kill n3", "wipe n3", "restart n3")
+		require.Contains(t, do(t, l, "status"), "n3 has a new ID")
+	})
+}
+
 func TestStatus_SuggestsReplaceOnlyWithMajority(t *testing.T) {
 	rule.Is(t, "status suggests replacing a wiped node only if there is a majority to commit the change")
 

@@ -23,19 +23,21 @@ func importKeys(call *cli.Call) error {
 // exportKeys implements the "export" command.
 func exportKeys(call *cli.Call) error {
 	cmd := newCommand(call, adminTimeout)
-	return cmd.Export(func() cli.Source { return clusterSource{clientFor(cmd, cmd.Servers)} }, openLog)
+	return cmd.Export(func() cli.Source { return &clusterSource{Client: clientFor(cmd, cmd.Servers)} }, openLog)
 }
 
 // A clusterSource exports a running cluster.
-type clusterSource struct{ *client.Client }
+type clusterSource struct {
+	*client.Client
+	export *client.Export // the latest export that Page has begun
+}
 
-func (s clusterSource) Page(ctx context.Context, prefix string, previous *cli.Page) (*cli.Page, error) {
-	r := api.Request{Op: api.Export, Prefix: prefix, After: previous.LastKey()}
-	if previous != nil {
-		r.Cursor = previous.Cursor
+func (s *clusterSource) Page(ctx context.Context, prefix string, previous *cli.Page) (*cli.Page, error) {
+	if previous == nil {
+		s.export = s.NewExport(prefix)
 	}
 
-	resp, err := s.Do(ctx, r)
+	resp, err := s.export.Next(ctx)
 	if failed, ok := errors.AsType[*api.Error](err); ok && failed.Code == api.UnknownOp {
 		return nil, errors.New("the server can't export, because it's an older version, an earlier stage or an engine")
 	}
@@ -94,7 +96,7 @@ func (s logSource) Page(_ context.Context, prefix string, previous *cli.Page) (*
 func (logSource) Close() {}
 
 func newPage(resp api.Response, header backup.Header) *cli.Page {
-	page := &cli.Page{Header: header, More: resp.More, Cursor: resp.Cursor}
+	page := &cli.Page{Header: header, More: resp.More}
 	for _, p := range resp.Pairs {
 		page.Pairs = append(page.Pairs, backup.Pair(p))
 	}

@@ -178,6 +178,27 @@ func TestChange_IsRepeatedAfterTimeout(t *testing.T) {
 	})
 }
 
+func TestChange_IsRepeatedForNewerMembership(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		t.Setenv("FAKE_CHANGE", "overtaken")
+		run(t, startLab(t, Options{Stage: 7}), "add n6 => ok", "members => n1 voter n6 voter")
+	})
+}
+
+func TestChange_OutdatedAfterTimeoutIsUnknown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Setenv("FAKE_ELECTED", "n1")
+		t.Setenv("FAKE_CHANGE", "undone")
+
+		answer, err := startLab(t, Options{Stage: 7}).Run(t.Context(), "add n6")
+
+		require.NoError(t, err)
+		require.Equal(t,
+			"error timeout: the membership has changed; the outcome of an earlier attempt is unknown", answer)
+	})
+}
+
 func TestChange_RefusedLeavesMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		t.Setenv("FAKE_ELECTED", "n1")

@@ -399,6 +399,9 @@ func (f *fake) once(r wire.Request, told bool) (answer map[string]any) {
 
 	answer = f.apply(r, told)
 	answer["index"] = len(f.log)
+	if r.Op == "members" { // the fake doesn't log its changes, but each must raise this index, which is never 0
+		answer["index"] = 1 + f.changes
+	}
 	return answer
 }
 
@@ -516,8 +519,12 @@ func (f *fake) change(r wire.Request, told bool) map[string]any {
 		for uint64(len(f.log)) < r.MinIndex {
 			f.add("what was before")
 		}
-	case why == "slow" && f.changes == 1, why == "late" && len(r.Add) > 0:
+	case (why == "slow" || why == "undone") && f.changes == 1, why == "late" && len(r.Add) > 0:
 		return map[string]any{"error": wire.Error{Code: "timeout", Message: "not yet"}}
+	case r.AsOf == 0:
+		return map[string]any{"error": wire.Error{Code: "bad_request", Message: "no as_of"}}
+	case why == "overtaken" && r.AsOf == 1, why == "undone" && f.changes > 1:
+		return map[string]any{"error": wire.Error{Code: "outdated", Message: "the membership has changed"}}
 	case why == "never":
 		return map[string]any{"error": wire.Error{Code: "not_caught_up", Message: "it has not enough"}}
 	}

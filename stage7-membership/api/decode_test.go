@@ -272,6 +272,8 @@ func TestDecode_RejectsUnusedFields(t *testing.T) {
 		{Change, `"add":[{}],"members":[{}]`, "members"},
 		{Change, `"add":[{}],"value":""`, "value"},
 		{Lead, `"to":"n2"`, "to"},
+		{Export, `"min_index":1`, "min_index"},
+		{Export, `"cursor":1,"max_staleness_ms":0`, "max_staleness_ms"},
 	} {
 		line := fmt.Sprintf(`{"id":3,"op":%q,%s}`, c.op, c.fields)
 		must := rule.New(t, "setting a field that is meant for other operations is an error, since the client may "+

@@ -415,6 +415,28 @@ func TestChange_LateCopyUndoesNothing(t *testing.T) {
 	})
 }
 
+func TestChange_NeedsAsOf(t *testing.T) {
+	rule.Is(t, "a change that doesn't say which membership it's meant for is refused, with advice on how to say so")
+
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		r := c.changeOf("-n3")
+		r.AsOf = 0
+
+		resp := c.do("n1", r)
+		requireError(t, api.BadRequest, resp)
+		require.Contains(t, resp.Error.Message, `{"op":"members","linearizable":true}`)
+
+		c.command(func(ctx context.Context, operator *client.Client) {
+			list, err := operator.Do(ctx, api.Request{Op: api.Members, Linearizable: true})
+			require.NoError(t, err)
+			require.Equal(t, "n1 n2 n3", names(list.Members))
+			r.AsOf = list.Index
+		})
+		requireOK(t, c.do("n1", r))
+	})
+}
+
 func TestChange_ConcurrentCommandsBothSucceed(t *testing.T) {
 	rule.Is(t, "if another change gets in the way of a client's change, the client sends it again for the new membership")
 

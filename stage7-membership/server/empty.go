@@ -8,11 +8,61 @@ import (
 	"raftworkbook/stage7-membership/storage"
 )
 
-// The directory of a node that isn't in a cluster yet may be copied, for example into a machine image. If the node then
-// joined under an ID that the copy has too, the copy could return as that member, without its votes and entries.
+// The directory of an empty node may be copied, for example into a machine image. If the node then joined a cluster
+// under an ID that the copy has too, the copy could return as that member, without its votes and entries.
 //
-// An empty node therefore takes a new ID when it restarts, and when a client is about to name it in an init or a
-// change. It still answers to all its earlier IDs, because a configuration may already list one of them.
+// An empty node therefore never reports the same ID twice. It saves a new one for each client that asks, which no
+// earlier copy can have. It can't know which of those clients will get it into a cluster, so it answers to all these
+// IDs until it has joined under one of them.
+
+// renewID responds to a status request with renew_id. A disk error stops the node.
+func (n *Node) renewID() api.Response {
+	n.joining.Lock()
+	defer n.joining.Unlock()
+
+	status := n.Status()
+	if n.identity.inCluster() {
+		return api.Response{Status: status}
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	if n.stopped() {
+		return fail(api.Unavailable, "%s has stopped", n.ID)
+	}
+	status.ID = directoryOf(n.identity.id()) + randomID()[:renewedDigits]
+	if err := n.wal.SaveIdentity(storage.Identity{ID: status.ID}, raft.HardState{}, nil); err != nil {
+		n.stop(err)
+		return fail(api.Unavailable, "%s couldn't save its new ID: %v", n.ID, err)
+	}
+	return api.Response{Status: status}
+}
+
+// answerTo makes an empty node adopt one of the given IDs, if it has saved that ID. The caller holds n.joining.
+func (n *Node) answerTo(ids ...string) {
+	if n.identity.inCluster() {
+		return
+	}
+
+	n.mu.Lock()
+	defer n.mu.Unlock()
+
+	for _, id := range n.wal.IDs() {
+		if slices.Contains(ids, id) {
+			n.identity.saved.Store(&storage.Identity{ID: id})
+			n.transport.SetID(id)
+		}
+	}
+}
+
+// reportedID returns the ID for a status that hasn't renewed it, which is "" until the node has joined a cluster.
+func (i *identity) reportedID() string {
+	if !i.inCluster() {
+		return ""
+	}
+	return i.id()
+}
 
 // renewedDigits is the number of digits that change at the end of an ID. The others stay, to identify the directory.
 const renewedDigits = 8
@@ -20,42 +70,8 @@ const renewedDigits = 8
 // directoryOf returns the part of a valid ID that is the same for all the IDs of one directory.
 func directoryOf(id string) string { return id[:len(id)-renewedDigits] }
 
-// renewID gives the node a new ID, unless it's in a cluster. The caller holds n.mu.
-func (n *Node) renewID() error {
-	if n.identity.inCluster() {
-		return nil
-	}
-
-	id := directoryOf(n.identity.id()) + randomID()[:renewedDigits]
-	return n.identity.save(n.wal, storage.Identity{ID: id}, storage.State{})
-}
-
-// renewIDForClient calls renewID for a status request. A disk error stops the node.
-func (n *Node) renewIDForClient() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-
-	if n.stopped() {
-		return
-	}
-	if err := n.renewID(); err != nil {
-		n.stop(err)
-	}
-}
-
-// answersTo reports whether id is this node's ID, or an earlier one under which it may still join a cluster.
-func (n *Node) answersTo(id string) bool {
-	if n.identity.inCluster() {
-		return id == n.identity.id()
-	}
-
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return slices.Contains(n.wal.IDs(), id)
-}
-
 // withLearnersIDs returns the members that a change adds, each with the ID under which c is already adding it, if any.
-// A node that the leader hasn't reached yet may have renewed its ID, and a repeated change would look like a new one.
+// A node that the leader hasn't reached yet reports a new ID each time, so a repeated change would look like a new one.
 func withLearnersIDs(c raft.Configuration, add []api.Member) []api.Member {
 	add = slices.Clone(add)
 	for i, m := range add {

@@ -53,7 +53,7 @@ func tryScript(t *testing.T, must rule.T, name string, test func(s *script)) {
 			defer s.stopListening()
 			s.disks["n1"] = memdisk.New(1)
 			s.n = s.start("n1")
-			require.Nil(t, s.n.join(s.n.identity.id(), randomID(), storage.State{}))
+			require.Nil(t, s.n.join(randomID(), storage.State{}))
 			synctest.Wait()
 			s.n.turnWanted = nil // from now on, only the script or a tick starts a turn
 

@@ -128,20 +128,34 @@ func lostNodeIsReplaced(c *client) {
 	command(c.t, c.links, "kill "+node.ID)
 	command(c.t, c.links, "wipe "+node.ID)
 	command(c.t, c.links, "restart "+node.ID)
-	c.eventually(`with a new data directory, a node has a new "id" and no "cluster", and is "missed_by" the old one`,
+	c.eventually(`with a new data directory, a node has no "id" and no "cluster", and is "missed_by" the old one`,
 		func() bool {
 			s := c.status(node)
-			return s.ID != old.ID && s.Cluster == "" && s.MissedBy == cluster
+			return s.ID == "" && s.Cluster == "" && s.MissedBy == cluster
 		})
 
-	fresh := wire.Member{ID: c.status(node).ID, Peer: node.Peer, Client: node.Client, State: api.Joining}
+	c.promise = `an empty node reports a new "id" to each status request with "renew_id"`
+	renew := wire.Request{Op: api.Status, RenewID: true}
+	fresh := wire.Member{Peer: node.Peer, Client: node.Client, State: api.Joining}
+	fresh.ID = c.statusIn(c.send(node.Client, renew)).ID
+	require.NotContains(c.t, []string{"", old.ID, c.statusIn(c.send(node.Client, renew)).ID}, fresh.ID)
+
+	c.promise = `a change without "as_of" is a bad request`
 	change := wire.Request{Op: api.Change, Remove: []string{old.ID}, Add: listed(fresh)}
+	refusal := c.retry(change, api.NotLeader, api.Unavailable).Error
+	require.NotNil(c.t, refusal)
+	require.Equal(c.t, api.BadRequest, refusal.Code)
+
+	change.AsOf = c.do(confirmedMembers).Index
 	c.beginChange(node, change, old, fresh)
 
-	c.promise = "change replaces a member, and responds with the new members"
-	voters := c.voters()
-	resp := c.retry(change, api.NotLeader, api.Timeout, api.Unavailable, api.NotCaughtUp)
-	require.ElementsMatch(c.t, voters, resp.Members)
+	var resp wire.Response
+	c.eventually("change replaces a member, and responds with the new members", func() bool {
+		change.AsOf = c.do(confirmedMembers).Index // the leader may have abandoned an earlier attempt
+		resp = c.retry(change, api.NotLeader, api.Timeout, api.Unavailable)
+		return resp.OK
+	})
+	require.ElementsMatch(c.t, c.voters(), resp.Members)
 
 	fresh.State = api.Voter
 	c.eventually("after a change, a client that asked for the members gets the new list in a response", func() bool {

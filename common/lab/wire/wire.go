@@ -56,9 +56,11 @@ type Request struct {
 	MaxStalenessMS *uint64 `json:"max_staleness_ms,omitzero"`
 	Linearizable   bool    `json:"linearizable,omitzero"`
 
+	RenewID bool     `json:"renew_id,omitzero"`
 	Members []Member `json:"members,omitzero"`
 	Remove  []string `json:"remove,omitzero"`
 	Add     []Member `json:"add,omitzero"`
+	AsOf    uint64   `json:"as_of,omitzero"`
 	To      string   `json:"to,omitzero"`
 
 	Other map[string]string `json:",embed,inline"` // arbitrary fields for an operation that a reader has added

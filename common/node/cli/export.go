@@ -27,7 +27,6 @@ type Page struct {
 	Header backup.Header // only the first page's is used
 	Pairs  []backup.Pair // sorted by key
 	More   bool          // if it's set, Pairs isn't empty
-	Cursor uint64        // tells the source which export the page belongs to
 }
 
 // LastKey returns the key that the next page must come after, or "" if p is nil.
