@@ -35,7 +35,7 @@ func (c testCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) 
 
 type diffCommand struct {
 	Stage string `help:"Compare this stage with the previous one."`
-	Part  string `help:"Show only the part with this number."`
+	Part  string `help:"Show only some parts: a number, a range such as 1-9, or required."`
 	File  string `help:"Show only this file or directory, such as raft/log.go."`
 	Tests bool   `help:"Show the tests too."`
 }
@@ -59,9 +59,18 @@ func (c carryCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer)
 }
 
 type checkCommand struct {
-	Update bool `help:"First regenerate each stage's CHANGES.md."`
+	Update bool   `help:"First regenerate each stage's CHANGES.md."`
+	Tour   string `placeholder:"N" help:"Check only this stage's tour."`
 }
 
 func (c checkCommand) Run(ctx context.Context, w stages.Workbook, out io.Writer) error {
-	return lint.Run(ctx, w, out, c.Update)
+	if c.Tour == "" {
+		return lint.Run(ctx, w, out, c.Update)
+	}
+
+	s, err := w.Stage(c.Tour)
+	if err != nil {
+		return err
+	}
+	return lint.RunTour(ctx, w, out, s, c.Update)
 }

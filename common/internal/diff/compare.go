@@ -3,6 +3,9 @@
 // It compares files declaration by declaration, so every changed line belongs to one declaration. An outline in
 // common/course/steps lists the files and declarations that make up each part. Both "make diff" and each stage's
 // CHANGES.md present these parts.
+//
+// An outline can also let a declaration grow, by quoting fragments of it in later sections. Each line therefore records
+// the sections that add and remove it (see tour), and every listing is the difference between two versions.
 package diff
 
 import (
@@ -36,6 +39,18 @@ type Line struct {
 
 	// names lists the names by which an outline can claim the line, most specific last: "Raft", "Raft.votedFor".
 	names []string
+
+	// The line exists in a tour from the section that adds it until the section that removes it.
+	from, until int
+
+	rank       int  // the index of the outline's selection that shows the line
+	quoted     bool // whether a quote has placed the line
+	hasStandIn bool // whether earlier listings show a stand-in for it
+}
+
+// isStandIn reports whether the line is only part of the tour, and not of either stage.
+func (l Line) isStandIn() bool {
+	return l.from != beforeTour && l.until != never
 }
 
 // readFiles reads the files of two stages, rewriting the earlier stage's import paths to match the later one's.
@@ -114,7 +129,7 @@ func compareFile(before, after []byte) []Piece {
 			line := l.latest()
 			line.Kind = l.kind
 			if d.kind != Same {
-				// don't split an added or removed declaration
+				// only a quote can split an added or removed declaration
 				line.names = line.names[:slices.Index(line.names, p.Name)+1]
 			}
 			if line.Kind != Removed {

@@ -1,10 +1,12 @@
 package diff
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +17,7 @@ import (
 // Options holds the unparsed options of "make diff". All of them are optional.
 type Options struct {
 	Stage string // the later of the two stages
-	Part  string // the part number, starting at 1
+	Part  string // a part's number, a range such as "1-9", or "required"
 	File  string // a file or directory inside the stage
 	Tests bool
 }
@@ -72,7 +74,7 @@ func showStep(p *printer, w stages.Workbook, o Options) error {
 	}
 
 	if o.Part != "" {
-		if err := step.keepPart(o.Part); err != nil {
+		if err := step.keepParts(o.Part); err != nil {
 			return err
 		}
 	}
@@ -115,20 +117,46 @@ func (o Options) wantsExtra(file string) bool {
 	return o.Tests && strings.HasSuffix(file, "_test.go")
 }
 
-// keepPart empties all parts but one.
-func (s *StageDiff) keepPart(number string) error {
-	n, err := strconv.Atoi(number)
-	exists := 1 <= n && n <= len(s.Parts)
-	if err != nil || !exists {
-		return fmt.Errorf("there is no part %q; this diff has parts 1 to %d", number, len(s.Parts))
+// keepParts empties all parts but the chosen ones.
+func (s *StageDiff) keepParts(choice string) error {
+	isChosen := func(i int) bool { return !s.Parts[i].Optional }
+	if choice != "required" {
+		first, last, err := parseRange(choice, len(s.Parts))
+		if err != nil {
+			return err
+		}
+		isChosen = func(i int) bool { return first <= i+1 && i+1 <= last }
 	}
 
 	for i := range s.Parts {
-		if i+1 != n {
+		if !isChosen(i) {
 			s.Parts[i].Passages = nil
 		}
 	}
 	return nil
+}
+
+var partRange = regexp.MustCompile(`^(\d+)(?:-(\d+))?$`)
+
+// parseRange parses "3" or "1-9", for a diff with the given number of parts.
+func parseRange(text string, parts int) (first, last int, err error) {
+	match := partRange.FindStringSubmatch(text)
+	if match == nil {
+		return 0, 0, fmt.Errorf(`%q isn't a part; write a number, a range such as 1-%d, or "required"`, text, parts)
+	}
+
+	var ends []int
+	for _, number := range []string{match[1], cmp.Or(match[2], match[1])} {
+		n, err := strconv.Atoi(number)
+		if err != nil || n < 1 || n > parts {
+			return 0, 0, fmt.Errorf("there is no part %s; this diff has parts 1 to %d", number, parts)
+		}
+		ends = append(ends, n)
+	}
+	if ends[0] > ends[1] {
+		return 0, 0, fmt.Errorf("the range %s runs backward; write %d-%d", text, ends[1], ends[0])
+	}
+	return ends[0], ends[1], nil
 }
 
 // keepFile drops the changes outside of o.File. It also drops the notes, which refer to one another and to the code
@@ -146,7 +174,7 @@ func (s *StageDiff) keepFile(o Options) error {
 
 	where := ""
 	if o.Part != "" { // the file may have changed in another part
-		where = " in part " + o.Part
+		where = " in PART=" + o.Part
 	}
 	return fmt.Errorf("no changed file%s has the path %q; choose one of: %s", where, o.File, strings.Join(changed, " "))
 }

@@ -27,15 +27,40 @@ type check func(stages.Workbook) ([]string, error)
 // Run prints all problems and returns an error if there are any. If update is set, it also regenerates each stage's
 // CHANGES.md and the links on the rules page.
 func Run(ctx context.Context, w stages.Workbook, out io.Writer, update bool) error {
-	pageProblems := func(w stages.Workbook) ([]string, error) { return diff.PageProblems(w, update) }
 	rulesPageProblems := func(w stages.Workbook) ([]string, error) { return ruleProblems(w, update) }
 	exerciseProblems := func(w stages.Workbook) ([]string, error) { return exercise.Problems(ctx, w), nil }
-	checks := []check{
-		pageProblems, topLevelProblems, importProblems, diff.Problems, bugProblems, rulesPageProblems,
-		corners.Problems, exerciseProblems, nameProblems, noteNameProblems, pageNameProblems, projectNameProblems,
-		book.Problems,
+	checks := append(tourChecks(ctx, w, update),
+		topLevelProblems, importProblems, bugProblems, rulesPageProblems, corners.Problems, exerciseProblems,
+		nameProblems, pageNameProblems, projectNameProblems, partNumberProblems, book.Problems,
+	)
+	return run(checks, w, out, update)
+}
+
+// RunTour is like [Run], but only checks and regenerates the tour of one stage.
+func RunTour(ctx context.Context, w stages.Workbook, out io.Writer, s stages.Stage, update bool) error {
+	i := slices.IndexFunc(w.Stages, func(other stages.Stage) bool { return other.Number == s.Number })
+	if i < 1 {
+		return fmt.Errorf("stage %d has no tour; choose one of: %s", s.Number, stages.Numbers(w.Stages[1:]))
 	}
 
+	pair := w
+	pair.Stages = w.Stages[i-1 : i+1]
+	return run(tourChecks(ctx, w, update), pair, out, update)
+}
+
+// tourChecks returns the checks of the tours. They can be given a workbook that has only some of whole's stages.
+func tourChecks(ctx context.Context, whole stages.Workbook, update bool) []check {
+	bugs, _ := catalogue.Load(whole) // bugProblems reports the error
+	return []check{
+		func(w stages.Workbook) ([]string, error) { return diff.PageProblems(w, update) },
+		func(w stages.Workbook) ([]string, error) { return diff.Problems(ctx, w), nil },
+		func(w stages.Workbook) ([]string, error) { return noteBugProblems(w, bugs), nil },
+		func(w stages.Workbook) ([]string, error) { return postponedRuleProblems(w, bugs), nil },
+		noteNameProblems,
+	}
+}
+
+func run(checks []check, w stages.Workbook, out io.Writer, update bool) error {
 	// The checks only read files, so they can run concurrently, unless some of them are updating what others read.
 	var group errgroup.Group
 	if update {

@@ -69,6 +69,19 @@ func Insert(s stages.Stage, b catalogue.Bug) (Mutant, error) {
 	return m, nil
 }
 
+// Replaced returns the code that a bug removes or replaces in a stage.
+func Replaced(s stages.Stage, v catalogue.Variant) ([]source.Place, error) {
+	changes, err := locate(s, v.Edits)
+
+	var places []source.Place
+	for _, c := range changes {
+		if c.Start < c.End {
+			places = append(places, c.Place)
+		}
+	}
+	return places, err
+}
+
 // A change is an edit that has been located in the source.
 type change struct {
 	source.Place

@@ -1,0 +1,148 @@
+package diff
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// passage collects the changes and recaps that belong to a section.
+func (t *tour) passage(section int) Passage {
+	passage := Passage{Note: t.sections[section].note}
+	for _, path := range t.sections[section].paths {
+		passage.add(t.file(section, fileAt(t.files, path)))
+	}
+	return passage
+}
+
+// file returns a section's listings from one file, in the order in which the outline lists them.
+func (t *tour) file(section int, all File) File {
+	f := File{Path: all.Path, Kind: all.Kind}
+	for _, piece := range all.Pieces {
+		c := claim{path: f.Path, name: piece.Name}
+		isRecap := func(s selection) bool { return s.recap && s.section == section && s.claim == c }
+		recap := slices.IndexFunc(t.selections, isRecap)
+
+		// The comments that a recap adds don't need a diff of their own.
+		needsListing := func(l Line) bool { return isChange(l) && (recap < 0 || !isComment(l.Text) || !l.quoted) }
+		hasListing := slices.ContainsFunc(piece.view(section), needsListing)
+		if hasListing {
+			f.Pieces = append(f.Pieces, t.listing(section, piece))
+		}
+		if recap >= 0 && piece.Kind != Removed {
+			f.Pieces = append(f.Pieces, t.recap(section, piece, recap, hasListing))
+		}
+	}
+
+	slices.SortStableFunc(f.Pieces, func(a, b Piece) int { return a.rank - b.rank })
+	return f
+}
+
+// listing returns a section's changes to a declaration.
+func (t *tour) listing(section int, piece Piece) Piece {
+	lines := piece.view(section)
+	p := Piece{Name: piece.Name, Kind: piece.Kind, Lines: lines, sequel: t.sequel(section, piece)}
+	p.rank = t.rankOf(section, piece)
+
+	switch {
+	case !piece.grows:
+		p.Hunks = hunks(lines, withContext(lines))
+	case piece.firstSection() == section:
+		realign(lines)
+		p.Hunks = [][]Line{lines}
+	default:
+		p.Kind = Same
+		p.Hunks = hunks(lines, withLandmarks(lines))
+	}
+	return p
+}
+
+// rankOf returns the rank of the first line that a section adds to a declaration, or else of the first that it removes.
+func (t *tour) rankOf(section int, piece Piece) int {
+	for _, line := range piece.Lines {
+		if isChange(line) && (line.from == section || line.Kind == Removed && line.until == section) {
+			return line.rank
+		}
+	}
+	return 0
+}
+
+// recap returns a whole declaration, as it stands at the end of a section. If the section has no other listing of the
+// declaration, the recap is what introduces the comments that the section adds.
+func (t *tour) recap(section int, piece Piece, rank int, hasListing bool) Piece {
+	p := Piece{Name: piece.Name, Kind: Same, Recap: true, sequel: t.sequel(section, piece), rank: rank}
+	if !hasListing && slices.ContainsFunc(piece.view(section), isChange) {
+		p.Hunks = [][]Line{piece.view(section)}
+	}
+
+	p.Lines = slices.DeleteFunc(piece.view(section), func(l Line) bool { return l.Kind == Removed })
+	realign(p.Lines)
+	return p
+}
+
+// A sequel tells where the tour continues an unfinished declaration, with phrases such as "in part 4".
+type sequel struct {
+	grows     string // the last required step, if the declaration is only completed in an optional part
+	completed string // empty if the declaration is finished
+}
+
+// sequel returns what the sections after the given one add to a declaration's code. An old struct whose fields arrive
+// one by one has no sequel, because each of its listings shows only those fields.
+func (t *tour) sequel(section int, piece Piece) sequel {
+	later := slices.DeleteFunc(piece.codeSections(), func(s int) bool { return s <= section || s == unclaimed })
+	if len(later) == 0 || !piece.isFunction() && piece.Kind != Added {
+		return sequel{}
+	}
+
+	where := func(other int) string {
+		switch part := t.partOf(other); {
+		case part == t.partOf(section):
+			return "later in this part"
+		case t.isOptional(other):
+			return fmt.Sprintf("in part %d, which is optional", part+1)
+		default:
+			return fmt.Sprintf("in part %d", part+1)
+		}
+	}
+
+	s := sequel{completed: where(later[len(later)-1])}
+	if required := slices.IndexFunc(later, t.isOptional); required > 0 {
+		s.grows = where(later[required-1])
+	}
+	return s
+}
+
+// caption says which of a block's declarations are unfinished, and where they are completed. It returns "" if all of
+// them are finished.
+func caption(block []Piece) string {
+	var sequels []sequel
+	names := map[sequel][]string{}
+	for _, p := range block {
+		if p.sequel.completed == "" {
+			continue
+		}
+		if names[p.sequel] == nil {
+			sequels = append(sequels, p.sequel)
+		}
+		names[p.sequel] = append(names[p.sequel], "`"+p.Name[strings.LastIndex(p.Name, ".")+1:]+"`")
+	}
+
+	var sentences []string
+	for _, s := range sequels {
+		sentences = append(sentences, s.describe(names[s]))
+	}
+	return strings.Join(sentences, " ")
+}
+
+func (s sequel) describe(names []string) string {
+	subject, pronoun := names[0]+" isn't", "it"
+	if last := len(names) - 1; last > 0 {
+		subject, pronoun = strings.Join(names[:last], ", ")+" and "+names[last]+" aren't", "them"
+	}
+
+	plan := "complete " + pronoun + " " + s.completed
+	if s.grows != "" {
+		plan = "add to " + pronoun + " " + s.grows + ", and " + plan
+	}
+	return subject + " finished yet. We'll " + plan + "."
+}
