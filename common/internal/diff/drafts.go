@@ -86,7 +86,7 @@ func (t *tour) drafts() []*draft {
 			for _, section := range sections[:len(sections)-1] {
 				c := claim{path: f.Path, name: piece.Name}
 				d := &draft{claim: c, section: section, lines: piece.linesAt(section)}
-				if slices.ContainsFunc(d.lines, func(l Line) bool { return l.Kind == Removed }) {
+				if slices.ContainsFunc(d.lines, Line.isOutdated) {
 					d.lenient = &draft{claim: c, section: section, lines: piece.withReplacements(section).linesAt(section)}
 				}
 				drafts = append(drafts, d)
@@ -107,14 +107,14 @@ func (p Piece) linesAt(section int) []Line {
 	return lines
 }
 
-// withReplacements returns a copy of the declaration in which section also makes each later change that replaces lines
-// of the previous stage.
+// withReplacements returns a copy of the declaration in which section also makes each later change that replaces
+// outdated lines.
 func (p Piece) withReplacements(section int) Piece {
 	p.Lines = slices.Clone(p.Lines)
 
 	replacing := false
 	for i, line := range p.Lines {
-		replacing = line.Kind == Removed && line.until > section || replacing && line.Kind != Same
+		replacing = line.isOutdated() && line.until > section || replacing && line.Kind != Same
 		switch {
 		case replacing && line.until != never:
 			p.Lines[i].until = section

@@ -123,13 +123,7 @@ func (s step) standInLines(lines []Line) []Line {
 
 // move gives the fragment's lines to the step's section. Added code takes along the old lines that it replaces.
 func (s step) move(lines []Line) {
-	first, last := s.fragment.first, s.fragment.last
-	endsChange := last+1 == len(lines) || !isChange(lines[last+1])
-	for s.kind == Added && endsChange && first > 0 && lines[first-1].Kind == Removed && lines[first].Kind != Same {
-		first--
-	}
-
-	for i := first; i <= last; i++ {
+	for i := s.firstReplaced(lines); i <= s.fragment.last; i++ {
 		line := &lines[i]
 		isReplaced := line.Kind == Removed && !line.quoted
 		if line.Kind == s.kind || isReplaced {
@@ -139,6 +133,22 @@ func (s step) move(lines []Line) {
 			line.hasStandIn = len(s.standIn) > 0
 		}
 	}
+}
+
+// firstReplaced returns the index of the first of the old lines directly above the fragment that it replaces, or else
+// the index of its own first line. It replaces them if no other new code follows it, or if it wraps them in a block.
+func (s step) firstReplaced(lines []Line) int {
+	first, last := s.fragment.first, s.fragment.last
+	if s.kind == Removed || lines[first].Kind == Same {
+		return first
+	}
+
+	isAlone := last+1 == len(lines) || !isChange(lines[last+1])
+	wraps := func(old Line) bool { return old.Text != "" && strings.Contains(s.fragment.text, oneLine(old.Text)) }
+	for first > 0 && lines[first-1].Kind == Removed && (isAlone || wraps(lines[first-1])) {
+		first--
+	}
+	return first
 }
 
 // placeBlankLines lets each new blank line in an old declaration arrive with the first of its new neighbors.

@@ -9,6 +9,7 @@ import (
 
 var (
 	reference     = regexp.MustCompile(`\[\[[^\[\]]+\]\]`)
+	wrapped       = regexp.MustCompile(`(\S)\n *\[\[`)
 	literalNumber = regexp.MustCompile(`\b[Pp]arts?\s+\d+|\bPART=\d+`)
 )
 
@@ -21,7 +22,10 @@ func (t *tour) numberReferences() {
 				oneLine(literal), t.parts[0].Title)
 		}
 
-		t.sections[i].note = reference.ReplaceAllStringFunc(s.note, func(text string) string {
+		// Markdown could mistake a number at the start of a line for a list.
+		note := wrapped.ReplaceAllString(s.note, "$1 [[")
+
+		t.sections[i].note = reference.ReplaceAllStringFunc(note, func(text string) string {
 			found := t.partsTitled(oneLine(strings.Trim(text, "[]")))
 			if len(found) != 1 {
 				t.report(s.line, "%s must match the title of one part, but matches %d", oneLine(text), len(found))

@@ -11,15 +11,14 @@ import (
 const ellipsis = "\t..."
 
 // view returns the declaration from a section's point of view: changes from earlier sections are already applied, and
-// changes from later sections aren't yet. The previous stage's lines that a later section removes are left out too,
-// because they would look like part of the new stage, and an ellipsis marks each gap that they leave.
+// changes from later sections aren't yet. An ellipsis marks each gap that outdated lines leave.
 func (p Piece) view(section int) []Line {
 	before, after := p.present(section-1), p.present(section)
 
 	var seen []Line
 	for i, line := range p.Lines {
 		switch {
-		case before[i] && after[i] && line.Kind == Removed:
+		case before[i] && after[i] && line.isOutdated():
 			line = Line{Kind: Same, Text: ellipsis}
 		case before[i] && after[i]:
 			line.Kind = Same
@@ -33,6 +32,12 @@ func (p Piece) view(section int) []Line {
 		seen = append(seen, line)
 	}
 	return slices.CompactFunc(seen, func(a, b Line) bool { return a.Text == ellipsis && b.Text == ellipsis })
+}
+
+// isOutdated reports whether listings leave out a line of the previous stage until they remove it, because it would look
+// like part of the new stage. If the outline quotes the line, it's meant to be part of the early versions.
+func (l Line) isOutdated() bool {
+	return l.Kind == Removed && !l.quoted
 }
 
 // present reports which of the declaration's lines exist at the end of a section.

@@ -50,12 +50,17 @@ func RunTour(ctx context.Context, w stages.Workbook, out io.Writer, s stages.Sta
 
 // tourChecks returns the checks of the tours. They can be given a workbook that has only some of whole's stages.
 func tourChecks(ctx context.Context, whole stages.Workbook, update bool) []check {
-	bugs, _ := catalogue.Load(whole) // bugProblems reports the error
+	tourBugProblems := func(w stages.Workbook) ([]string, error) {
+		bugs, err := catalogue.Load(whole)
+		if err != nil {
+			return nil, fmt.Errorf("can't check the bugs in the tours: %w", err)
+		}
+		return append(noteBugProblems(w, bugs), postponedRuleProblems(w, bugs)...), nil
+	}
 	return []check{
 		func(w stages.Workbook) ([]string, error) { return diff.PageProblems(w, update) },
 		func(w stages.Workbook) ([]string, error) { return diff.Problems(ctx, w), nil },
-		func(w stages.Workbook) ([]string, error) { return noteBugProblems(w, bugs), nil },
-		func(w stages.Workbook) ([]string, error) { return postponedRuleProblems(w, bugs), nil },
+		tourBugProblems,
 		noteNameProblems,
 	}
 }
