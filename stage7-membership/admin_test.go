@@ -162,7 +162,7 @@ func TestStatus_ShowsThatWipedNodeIsNotMember(t *testing.T) {
 }
 
 func TestStatus_TellsUnreachedNodeFromWipedOne(t *testing.T) {
-	rule.Is(t, "although an empty node reports no ID, the lab says that it isn't the member only if it has lost "+
+	rule.Is(t, "although an empty node reports no ID, status says that it isn't the member only if it has lost "+
 		"its disk")
 
 	synctest.Test(t, func(t *testing.T) {
@@ -170,6 +170,7 @@ func TestStatus_TellsUnreachedNodeFromWipedOne(t *testing.T) {
 
 		do(t, l, "remove n3", "kill n3", "wipe n3", "restart n3", "isolate n3", "add n3 => error timeout")
 		require.NotContains(t, do(t, l, "status"), "has a new ID")
+		require.Contains(t, do(t, l, "run status"), "has lost its data or hasn't been reached yet")
 
 		do(t, l, "heal", "add n3 => ok", "isolate n3", "kill n3", "wipe n3", "restart n3")
 		require.Contains(t, do(t, l, "status"), "n3 has a new ID")

@@ -36,6 +36,8 @@ func (n *Node) renewID() api.Response {
 		n.stop(err)
 		return fail(api.Unavailable, "%s couldn't save its new ID: %v", n.ID, err)
 	}
+	n.setID(status.ID)
+	n.awaitTurn() // so that a trace shows the new ID before any configuration lists it
 	return api.Response{Status: status}
 }
 
@@ -50,10 +52,16 @@ func (n *Node) answerTo(ids ...string) {
 
 	for _, id := range n.wal.IDs() {
 		if slices.Contains(ids, id) {
-			n.identity.saved.Store(&storage.Identity{ID: id})
-			n.transport.SetID(id)
+			n.setID(id)
 		}
 	}
+}
+
+// setID switches an empty node to one of its saved IDs. The caller holds n.joining and n.mu.
+func (n *Node) setID(id string) {
+	n.identity.saved.Store(&storage.Identity{ID: id})
+	n.transport.SetID(id)
+	n.core = raft.New(n.coreOptions(), raft.HardState{}, raft.Snapshot{}, nil)
 }
 
 // reportedID returns the ID for a status that hasn't renewed it, which is "" until the node has joined a cluster.

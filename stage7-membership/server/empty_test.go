@@ -99,6 +99,7 @@ func TestEmptyNode_ReportsOnlyNewIDs(t *testing.T) {
 		c := newEmpty(t, 2)
 		first, second := c.renewID("n1"), c.renewID("n1")
 		require.NotEqual(t, first, second)
+		require.Equal(t, second, c.node("n1").state().ID, "the live view finds a node in a configuration by this ID")
 
 		wrongInit := api.Request{Op: api.Init, Members: c.changeOf("+n2").Add}
 		for _, r := range []api.Request{{Op: api.Status}, {Op: api.Snapshot}, wrongInit} {

@@ -138,6 +138,10 @@ func markNonMembers(addrs []string, statuses []Fields, lists map[string][]Fields
 		name := s.text("node")
 		member := namesake(s, lists)
 		newID := fmt.Sprintf("The running %s has a new ID, so it isn't the member %[1]s. Check its -data flag", name)
+		if s.text("id") == "" && s.text("missed_by") == "" { // without either, a new member looks like a wiped one
+			newID = fmt.Sprintf("The running %s is empty, so it has lost its data or hasn't been reached yet. "+
+				"If it stays empty, check its peer address and -data flag", name)
+		}
 
 		switch {
 		case member != nil && member.text("client") == addrs[i]:
