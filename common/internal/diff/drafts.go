@@ -87,7 +87,8 @@ func (t *tour) drafts() []*draft {
 				c := claim{path: f.Path, name: piece.Name}
 				d := &draft{claim: c, section: section, lines: piece.linesAt(section)}
 				if slices.ContainsFunc(d.lines, Line.isOutdated) {
-					d.lenient = &draft{claim: c, section: section, lines: piece.withReplacements(section).linesAt(section)}
+					lines := piece.withReplacements(section).linesAt(section)
+					d.lenient = &draft{claim: c, section: section, lines: lines}
 				}
 				drafts = append(drafts, d)
 			}

@@ -38,6 +38,15 @@ var commonplace = regexp.MustCompile(`^\s*([})]*|return( nil| err| true| false)?
 // any file, so each change also gets a recognizable line above it, and the first lines of all the blocks around it.
 func withLandmarks(lines []Line) []bool {
 	shown := withContext(lines)
+
+	// If the context ended by opening a block, the next hunk would seem to be inside that block.
+	for i := len(lines) - 2; i > 0; i-- {
+		needsNext := opensBlock(lines[i].Text) || isComment(lines[i].Text)
+		if needsNext && !shown[i+1] && !isChange(lines[i]) {
+			shown[i] = false
+		}
+	}
+
 	for i, line := range lines {
 		if !isChange(line) {
 			continue
@@ -46,11 +55,11 @@ func withLandmarks(lines []Line) []bool {
 		for j := i - 1; j > 0 && commonplace.MatchString(lines[j].Text); j-- {
 			shown[j-1] = true
 		}
-		inner := depth(line.Text)
+		inner := depth(lines[i:])
 		for j := i - 1; j >= 0; j-- {
-			if text := lines[j].Text; text != "" && !isComment(text) && depth(text) < inner {
+			if text := lines[j].Text; text != "" && !isComment(text) && depth(lines[j:]) < inner {
 				shown[j] = true
-				inner = depth(text)
+				inner = depth(lines[j:])
 			}
 		}
 	}
@@ -67,13 +76,13 @@ func withLandmarks(lines []Line) []bool {
 	return shown
 }
 
-// fillShortGaps shows the lines that an ellipsis would hardly shorten.
+// fillShortGaps shows the lines that an ellipsis would hardly shorten, and the last few lines of the declaration.
 func fillShortGaps(shown []bool) {
 	const shortGap = 2
 
 	previous := -1
-	for i := range shown {
-		if !shown[i] {
+	for i := range len(shown) + 1 {
+		if i < len(shown) && !shown[i] {
 			continue
 		}
 		if previous >= 0 && i-previous-1 <= shortGap {

@@ -30,13 +30,14 @@ func (q quote) find(lines []Line) (fragment, error) {
 	verb := map[Kind]string{Added: "adds", Removed: "removes"}[q.kind]
 	switch {
 	case len(candidates) == 0:
-		return fragment{}, fmt.Errorf("matches nothing, because the stage %s no statement, field or comment there", verb)
+		return fragment{}, fmt.Errorf("matches nothing, because the stage %s no statement or field there", verb)
 	case len(matches) == 0:
 		return fragment{}, fmt.Errorf("matches nothing that the stage %s; if the code has changed, update the quote "+
-			"and reread the notes about each version. The closest matches are:%s", verb, list(closest(candidates, text)))
+			"and reread the notes about each version. The closest matches are:%s",
+			verb, list(closest(candidates, text)))
 	case len(matches) != total || nth > total:
-		return fragment{}, fmt.Errorf(`has %d matches; quote more of the one you mean, or end the quote with "(1 of %[1]d)":%s`,
-			len(matches), list(matches))
+		return fragment{}, fmt.Errorf(`has %d matches; quote more of the one you mean, `+
+			`or end the quote with "(1 of %[1]d)":%s`, len(matches), list(matches))
 	}
 	return matches[nth-1], nil
 }

@@ -22,8 +22,8 @@ func (t *tour) placeQuotes() {
 		piece := t.piece(s.claim)
 		if piece == nil {
 			if s.recap || len(s.quotes) > 0 {
-				t.report(s.line, "%s has no declaration %s to grow or recap; if it was renamed or moved, update this line",
-					s.path, s.name)
+				t.report(s.line, "%s has no declaration %s to grow or recap; "+
+					"if it was renamed or moved, update this line", s.path, s.name)
 			}
 			continue
 		}
@@ -34,10 +34,8 @@ func (t *tour) placeQuotes() {
 				t.report(q.line, "in %s, %q %v", s.name, q.text, err)
 				continue
 			}
-			if q.replacesHead() {
-				f.last = f.head
-			}
-			steps[piece] = append(steps[piece], step{quote: q, fragment: f, section: s.section, rank: rank})
+			found := step{quote: q, fragment: q.adjust(f, piece.Lines), section: s.section, rank: rank}
+			steps[piece] = append(steps[piece], found)
 		}
 	}
 
@@ -46,9 +44,23 @@ func (t *tour) placeQuotes() {
 	}
 }
 
-// replacesHead reports whether the quote's stand-in opens a block, and so shares the body of the quoted statement.
-func (q quote) replacesHead() bool {
-	return len(q.standIn) > 0 && opensBlock(q.standIn[len(q.standIn)-1])
+// adjust returns the lines of a fragment that the quote really moves.
+func (q quote) adjust(f fragment, lines []Line) fragment {
+	// A stand-in that opens a block shares the body of the quoted statement.
+	if len(q.standIn) > 0 && opensBlock(q.standIn[len(q.standIn)-1]) {
+		f.last = f.head
+	}
+
+	// If the stage extends a comment's line with a sentence, the old line can stay until then.
+	if f.before != "" && f.first > 0 && lines[f.first-1].Kind == Removed && lines[f.first-1].Text == f.before {
+		f.first--
+		f.before = ""
+	}
+	return f
+}
+
+func (s step) hasStandIn() bool {
+	return len(s.standIn) > 0 || s.fragment.before != ""
 }
 
 // grow applies all the steps of one declaration.
@@ -83,7 +95,6 @@ func (s step) check(piece Piece, applied []step) error {
 	start := piece.Lines[s.fragment.start]
 	isRepeated := slices.ContainsFunc(applied, func(other step) bool { return other.fragment == s.fragment })
 	isInside := start.quoted && !isComment(start.Text) // a comment may come before the code that it describes
-	hasStandIn := len(s.standIn) > 0 || s.fragment.before != ""
 
 	switch {
 	case piece.Kind == Added && s.section < piece.firstSection():
@@ -94,7 +105,7 @@ func (s step) check(piece Piece, applied []step) error {
 		return errors.New("is inside a statement that only arrives later; give that statement a stand-in instead")
 	case len(s.standIn) > 0 && (!piece.isFunction() || isComment(start.Text)):
 		return errors.New("can't have a stand-in, because it isn't code in a function's body")
-	case hasStandIn && (start.Kind != Added || s.section <= start.from):
+	case s.hasStandIn() && (start.Kind != Added || s.section <= start.from):
 		return errors.New("replaces a simpler version that no earlier listing would show")
 	}
 	return nil
@@ -130,16 +141,17 @@ func (s step) move(lines []Line) {
 			line.place(s.section)
 			line.rank = s.rank
 			line.quoted = true
-			line.hasStandIn = len(s.standIn) > 0
+			line.hasStandIn = s.hasStandIn()
 		}
 	}
 }
 
 // firstReplaced returns the index of the first of the old lines directly above the fragment that it replaces, or else
-// the index of its own first line. It replaces them if no other new code follows it, or if it wraps them in a block.
+// the index of its own first line. It replaces them if no other new code follows it, or if it wraps them in a block,
+// unless its stand-in has already replaced them.
 func (s step) firstReplaced(lines []Line) int {
 	first, last := s.fragment.first, s.fragment.last
-	if s.kind == Removed || lines[first].Kind == Same {
+	if s.kind == Removed || lines[first].Kind == Same || s.hasStandIn() {
 		return first
 	}
 

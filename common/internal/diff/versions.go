@@ -34,8 +34,8 @@ func (p Piece) view(section int) []Line {
 	return slices.CompactFunc(seen, func(a, b Line) bool { return a.Text == ellipsis && b.Text == ellipsis })
 }
 
-// isOutdated reports whether listings leave out a line of the previous stage until they remove it, because it would look
-// like part of the new stage. If the outline quotes the line, it's meant to be part of the early versions.
+// isOutdated reports whether listings leave out a line of the previous stage until they remove it, because it would
+// look like part of the new stage. If the outline quotes the line, it's meant to be part of the early versions.
 func (l Line) isOutdated() bool {
 	return l.Kind == Removed && !l.quoted
 }
@@ -60,7 +60,7 @@ func (p Piece) present(section int) []bool {
 		i, below := indexes[n], indexes[n+1]
 		if p.Lines[i].Text == "" && p.Lines[i].Kind != Removed {
 			beginsBlock := above != i-1 && opensBlock(p.Lines[above].Text)
-			endsBlock := depth(p.Lines[below].Text) < depth(p.Lines[i+1].Text)
+			endsBlock := depth(p.Lines[below:]) < depth(p.Lines[i+1:])
 			present[i] = p.Lines[below].Text != "" && !beginsBlock && !endsBlock
 		}
 		if present[i] {
@@ -74,16 +74,23 @@ func (p Piece) present(section int) []bool {
 func opensBlock(line string) bool {
 	code, _, _ := strings.Cut(line, " // ")
 	code = strings.TrimSpace(code)
-	return !isComment(code) && (strings.HasSuffix(code, "{") || strings.HasSuffix(code, ":") || strings.HasSuffix(code, "("))
+	opens := strings.HasSuffix(code, "{") || strings.HasSuffix(code, ":") || strings.HasSuffix(code, "(")
+	return opens && !isComment(code)
 }
 
-// depth orders lines by how deeply they are nested. Unlike the indentation, it puts a case inside its switch.
-func depth(line string) int {
-	code := strings.TrimSpace(line)
-	if strings.HasPrefix(code, "case ") || strings.HasPrefix(code, "default:") {
-		return 2*indentation(line) + 1
+// depth measures how deeply the first of the lines is nested. Unlike the indentation, it puts a case and the comment
+// above it inside their switch.
+func depth(lines []Line) int {
+	tabs := indentation(lines[0].Text)
+	for len(lines) > 1 && isComment(lines[0].Text) {
+		lines = lines[1:]
 	}
-	return 2 * indentation(line)
+
+	code := strings.TrimPrefix(lines[0].Text, strings.Repeat("\t", tabs))
+	if strings.HasPrefix(code, "case ") || strings.HasPrefix(code, "default:") {
+		return 2*tabs + 1
+	}
+	return 2 * tabs
 }
 
 // realign removes the padding that gofmt added for the sake of lines that aren't there yet.

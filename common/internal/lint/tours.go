@@ -28,7 +28,8 @@ func noteBugProblems(w stages.Workbook, bugs catalogue.Catalogue) []string {
 			words := strings.Fields(string(text[at[0]:at[1]]))
 			if err := checkBugCommand(words[1], words[2:], s, bugs); err != nil {
 				line := 1 + bytes.Count(text[:at[0]], []byte("\n"))
-				problems = append(problems, fmt.Sprintf("%s:%d: %s: %v", s.Outline(), line, strings.Join(words, " "), err))
+				problems = append(problems,
+					fmt.Sprintf("%s:%d: %s: %v", s.Outline(), line, strings.Join(words, " "), err))
 			}
 		}
 	}
@@ -65,8 +66,8 @@ func checkBugCommand(target string, args []string, s stages.Stage, bugs catalogu
 	return nil
 }
 
-// postponedRuleProblems reports rules of Raft that a tour holds back until an optional part. It recognizes a rule's code
-// by the bug that breaks it, if that bug is on the rules page or has a model checker search.
+// postponedRuleProblems reports rules of Raft that a tour holds back until an optional part. It recognizes a rule's
+// code by the bug that breaks it, if that bug is on the rules page or has a model checker search.
 func postponedRuleProblems(w stages.Workbook, bugs catalogue.Catalogue) []string {
 	page, _ := stages.ReadFile(filepath.Join(w.Root, rulesPage)) // ruleProblems reports the error
 	onPage := regexp.MustCompile(`\w+`).FindAllString(string(page), -1)
@@ -79,7 +80,8 @@ func postponedRuleProblems(w stages.Workbook, bugs catalogue.Catalogue) []string
 			isRule := b.Stages.Has(s) && (hasSearch || slices.Contains(onPage, b.Name))
 			if isRule && len(postponed) > 0 && patchesOnly(b, s, postponed) {
 				problems = append(problems, fmt.Sprintf("%s: the code that the bug %s breaks is held back until an "+
-					"optional part; show it in a required one, because it implements this rule: %s", s.Outline(), b.Name, b.Rule))
+					"optional part; show it in a required one, because it implements this rule: %s",
+					s.Outline(), b.Name, b.Rule))
 			}
 		}
 	}
@@ -100,13 +102,21 @@ func patchesOnly(b catalogue.Bug, s stages.Stage, lines map[string][]int) bool {
 }
 
 // partNumber matches a reference to a tour's part by number. Every tour has a first part, so PART=1 is always safe.
-var partNumber = regexp.MustCompile(`\b[Pp]arts? \d+\b[^.]*\b(?:tour|diff)\b|\b(?:tour|diff)'s parts? \d|\bPART=(?:[2-9]|1[\d-])[\d-]*`)
+var partNumber = regexp.MustCompile(strings.Join([]string{
+	`\b[Pp]arts? \d[^.]*\b(?:tour|diff)\b`,   // part 3 of the tour
+	`\b(?:tour|diff)'s parts? \d+`,           // the tour's part 3
+	`\bSTAGE=\d PART=(?:[2-9]|1[\d-])[\d-]*`, // STAGE=5 PART=3
+}, "|"))
 
-// partNumberProblems reports chapters that refer to a part of a tour by a number, which could go stale.
+// partNumberProblems reports pages that refer to a part of a tour by its number, which could go stale.
 func partNumberProblems(w stages.Workbook) ([]string, error) {
+	pages, err := book.Pages(w)
+	if err != nil {
+		return nil, err
+	}
+
 	var problems []string
-	for _, s := range w.Stages {
-		page := s.Name + "/README.md"
+	for _, page := range pages {
 		text, err := stages.ReadFile(filepath.Join(w.Root, page))
 		if err != nil {
 			return problems, err

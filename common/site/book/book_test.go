@@ -87,6 +87,7 @@ func TestBuild_ConvertsMarkdown(t *testing.T) {
 		{"`make read PAGE=puzzles/vote`", `<a href="../puzzles/vote.html">One vote</a>`},
 		{"`make read PAGE=stage1-a`", `<a href="../stage1-a/index.html">Stage 1: A</a>`},
 		{"`make diff STAGE=1`", `<a href="../stage1-a/CHANGES.html"><code>make diff STAGE=1</code></a>`},
+		{"`make diff STAGE=1 PART=required`", `<a href="../stage1-a/CHANGES.html"><code>make diff`},
 		{"```\n$ make diff STAGE=1 PART=2\n```", `/CHANGES.html#2-the-second-part">The second part</a>`},
 		{"```\n$ a \\\n  b\n<out>\n```", "<kbd>a \\\n  b</kbd>\n<samp>&lt;out&gt;\n</samp></pre>"},
 		{"```\n$ a\nOne. Two.\nn1  2\n```", "<samp>One. Two.\n<span class=\"book-columns\">n1  2</span>\n</samp>"},

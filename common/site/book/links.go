@@ -116,7 +116,7 @@ func (b *builder) addPicture(file string) (string, error) {
 
 var (
 	readCommand = regexp.MustCompile(`^make read PAGE=([\w./-]+)$`)
-	diffCommand = regexp.MustCompile(`^make diff STAGE=([1-9])(?: PART=(\d+))?$`)
+	diffCommand = regexp.MustCompile(`^make diff STAGE=([1-9])(?: PART=(?:(\d+)|required))?$`)
 )
 
 // linkFor returns a link to the site's equivalent of a "make read" or "make diff" command. For any other command, the
