@@ -56,6 +56,12 @@ func (q quote) adjust(f fragment, lines []Line) fragment {
 		f.first--
 		f.before = ""
 	}
+
+	// A new paragraph in the middle of an old comment brings the separator below it, not the one above.
+	followsOldBreak := isBreak(lines[f.first].Text) && lines[f.first].Kind == Same
+	if followsOldBreak && f.last+1 < len(lines) && isBreak(lines[f.last+1].Text) {
+		f.last++
+	}
 	return f
 }
 
@@ -155,10 +161,15 @@ func (s step) firstReplaced(lines []Line) int {
 		return first
 	}
 
+	old := first
+	for old > 0 && lines[old-1].Kind == Removed {
+		old--
+	}
+
 	isAlone := last+1 == len(lines) || !isChange(lines[last+1])
-	wraps := func(old Line) bool { return old.Text != "" && strings.Contains(s.fragment.text, oneLine(old.Text)) }
-	for first > 0 && lines[first-1].Kind == Removed && (isAlone || wraps(lines[first-1])) {
-		first--
+	wraps := strings.Contains(s.fragment.text, oneLine(strings.Join(texts(lines[old:first]), " ")))
+	if isAlone || wraps {
+		return old
 	}
 	return first
 }

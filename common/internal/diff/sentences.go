@@ -10,7 +10,6 @@ var sentenceBreak = regexp.MustCompile(`[.?!][)"]? `)
 // commentFragments returns a fragment for each sentence of each comment. A comment's first sentence stands for the
 // whole comment, and any other for the rest of its paragraph.
 func commentFragments(lines []string) []fragment {
-	isBreak := func(line string) bool { return strings.TrimSpace(line) == "//" }
 	inParagraph := func(line string) bool { return isComment(line) && !isBreak(line) }
 
 	var found []fragment
@@ -35,6 +34,11 @@ func commentFragments(lines []string) []fragment {
 		}
 	}
 	return found
+}
+
+// isBreak reports whether a line separates two paragraphs of a comment.
+func isBreak(line string) bool {
+	return strings.TrimSpace(line) == "//"
 }
 
 func endsSentence(line string) bool {

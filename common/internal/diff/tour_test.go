@@ -187,6 +187,19 @@ func TestTour_GrowsFunctionOfPreviousStage(t *testing.T) {
 	}, e.listings(t))
 }
 
+func TestTour_KeepsFunctionOfPreviousStageTidy(t *testing.T) {
+	e := example{
+		before:  "// A.\n//\n// C.\nfunc f() {\n\tfor {\n\t}\n\tprint(0)\n}\n",
+		after:   "// A.\n//\n// B.\n//\n// C.\nfunc f() {\n\t_ = []int{}\n\tprint(1)\n\tprint(0)\n\n\tprint(2)\n}\n",
+		outline: "== One\nFirst.\nin a.go f\n+ // B\n+ _ =\n+ print(2)\n\nSecond.\nin a.go\n",
+	}
+
+	first := e.listings(t)[0]
+	require.Contains(t, first, " //\n+// B.\n+//\n // C.\n")
+	require.Contains(t, first, " \tprint(0)\n+\n+\tprint(2)\n")
+	require.NotContains(t, first, "\n-", "the old loop must not lose just its closing brace")
+}
+
 func TestTour_StandInReplacesLinesOfPreviousStage(t *testing.T) {
 	e := example{
 		before:  "// f prints.\nfunc f(n int) {\n\tif n > 0 {\n\t\tprint(n)\n\t}\n}\n",
