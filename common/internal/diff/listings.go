@@ -82,7 +82,7 @@ func (t *tour) recap(section int, piece Piece, rank int, hasListing bool) Piece 
 
 // A sequel tells where the tour continues an unfinished declaration, with phrases such as "in part 4".
 type sequel struct {
-	grows     string // the last required step, if the declaration is only completed in an optional part
+	grows     string // the next step, unless it's in the same part as the last one
 	completed string // empty if the declaration is finished
 }
 
@@ -105,9 +105,10 @@ func (t *tour) sequel(section int, piece Piece) sequel {
 		}
 	}
 
-	s := sequel{completed: where(later[len(later)-1])}
-	if required := slices.IndexFunc(later, t.isOptional); required > 0 {
-		s.grows = where(later[required-1])
+	next, last := later[0], later[len(later)-1]
+	s := sequel{completed: where(last)}
+	if t.partOf(next) != t.partOf(last) {
+		s.grows = where(next)
 	}
 	return s
 }
