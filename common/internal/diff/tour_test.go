@@ -106,6 +106,7 @@ func TestTour_HoldsBackQuotedCode(t *testing.T) {
 		"sentence":          {"+ // It also checks", "checks", "\n// f counts.\n//\n// A paragraph.\n"},
 		"paragraph":         {"+ // A paragraph", "paragraph", "// checks.\nfunc f"},
 		"whole comment":     {"+ // f counts", "paragraph", "\nfunc f"},
+		"comment and start": {"+ // f counts\n+ if s ==", "Empty", "int {\n\tn := 1\n"},
 		"stand-in":          {"+ if n > 9\n~ n = min(n, 9)", "else", "\n\n\tn = min(n, 9)\n\n\tswitch"},
 		"stand-in for head": {"+ if n > 9\n~ if n > 8 {", "n > 9", "\tif n > 8 {\n\t\tn = 9\n"},
 	} {

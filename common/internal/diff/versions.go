@@ -56,7 +56,7 @@ func (p Piece) present(section int) []bool {
 
 	// Leaving out code can strand a blank line next to another one, or at the beginning or the end of a block.
 	above := 0
-	for n := 1; n+1 < len(indexes); n++ {
+	for n := 0; n+1 < len(indexes); n++ {
 		i, below := indexes[n], indexes[n+1]
 		if p.Lines[i].Text == "" && p.Lines[i].Kind != Removed {
 			beginsBlock := above != i-1 && opensBlock(p.Lines[above].Text)
