@@ -99,7 +99,7 @@ func (t *tour) sequel(section int, piece Piece) sequel {
 		case part == t.partOf(section):
 			return "later in this part"
 		case t.isOptional(other):
-			return fmt.Sprintf("in part %d, which is optional", part+1)
+			return fmt.Sprintf("in optional part %d", part+1)
 		default:
 			return fmt.Sprintf("in part %d", part+1)
 		}
@@ -136,14 +136,13 @@ func caption(block []Piece) string {
 }
 
 func (s sequel) describe(names []string) string {
-	subject, pronoun := names[0]+" isn't", "it"
+	subject := names[0] + " is"
 	if last := len(names) - 1; last > 0 {
-		subject, pronoun = strings.Join(names[:last], ", ")+" and "+names[last]+" aren't", "them"
+		subject = strings.Join(names[:last], ", ") + " and " + names[last] + " are"
 	}
 
-	plan := "complete " + pronoun + " " + s.completed
-	if s.grows != "" {
-		plan = "add to " + pronoun + " " + s.grows + ", and " + plan
+	if s.grows == "" {
+		return subject + " completed " + s.completed + "."
 	}
-	return subject + " finished yet. We'll " + plan + "."
+	return subject + " continued " + s.grows + " and completed " + s.completed + "."
 }

@@ -238,14 +238,14 @@ func TestTour_SaysWhereListingIsCompleted(t *testing.T) {
 	var captions []string
 	for _, part := range step.Parts {
 		for _, file := range part.files() {
-			captions = append(captions, strings.TrimPrefix(caption(file.Pieces), "`f` isn't finished yet. "))
+			captions = append(captions, strings.TrimPrefix(caption(file.Pieces), "`f` is "))
 		}
 	}
 	require.Equal(t, []string{
-		"We'll add to it in part 2, and complete it in part 3, which is optional.",
-		"We'll add to it later in this part, and complete it in part 3, which is optional.",
-		"We'll complete it in part 3, which is optional.",
-		"We'll complete it later in this part.",
+		"continued in part 2 and completed in optional part 3.",
+		"continued later in this part and completed in optional part 3.",
+		"completed in optional part 3.",
+		"completed later in this part.",
 		"", // only a comment is missing
 		"",
 	}, captions)
