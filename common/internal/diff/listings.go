@@ -1,10 +1,6 @@
 package diff
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-)
+import "slices"
 
 // passage collects the changes and recaps that belong to a section.
 func (t *tour) passage(section int) Passage {
@@ -78,71 +74,4 @@ func (t *tour) recap(section int, piece Piece, rank int, hasListing bool) Piece 
 	p.Lines = slices.DeleteFunc(piece.view(section), func(l Line) bool { return l.Kind == Removed })
 	realign(p.Lines)
 	return p
-}
-
-// A sequel tells where the tour continues an unfinished declaration, with phrases such as "in part 4".
-type sequel struct {
-	grows     string // the next step, unless it's in the same part as the last one
-	completed string // empty if the declaration is finished
-}
-
-// sequel returns what the sections after the given one add to a declaration's code. An old struct whose fields arrive
-// one by one has no sequel, because each of its listings shows only those fields.
-func (t *tour) sequel(section int, piece Piece) sequel {
-	later := slices.DeleteFunc(piece.codeSections(), func(s int) bool { return s <= section || s == unclaimed })
-	if len(later) == 0 || !piece.isFunction() && piece.Kind != Added {
-		return sequel{}
-	}
-
-	where := func(other int) string {
-		switch part := t.partOf(other); {
-		case part == t.partOf(section):
-			return "later in this part"
-		case t.isOptional(other):
-			return fmt.Sprintf("in optional part %d", part+1)
-		default:
-			return fmt.Sprintf("in part %d", part+1)
-		}
-	}
-
-	next, last := later[0], later[len(later)-1]
-	s := sequel{completed: where(last)}
-	if t.partOf(next) != t.partOf(last) {
-		s.grows = where(next)
-	}
-	return s
-}
-
-// caption says which of a block's declarations are unfinished, and where they are completed. It returns "" if all of
-// them are finished.
-func caption(block []Piece) string {
-	var sequels []sequel
-	names := map[sequel][]string{}
-	for _, p := range block {
-		if p.sequel.completed == "" {
-			continue
-		}
-		if names[p.sequel] == nil {
-			sequels = append(sequels, p.sequel)
-		}
-		names[p.sequel] = append(names[p.sequel], "`"+p.Name[strings.LastIndex(p.Name, ".")+1:]+"`")
-	}
-
-	var sentences []string
-	for _, s := range sequels {
-		sentences = append(sentences, s.describe(names[s]))
-	}
-	return strings.Join(sentences, " ")
-}
-
-func (s sequel) describe(names []string) string {
-	subject := names[0] + " is"
-	if last := len(names) - 1; last > 0 {
-		subject = strings.Join(names[:last], ", ") + " and " + names[last] + " are"
-	}
-
-	if s.grows == "" {
-		return subject + " completed " + s.completed + "."
-	}
-	return subject + " continued " + s.grows + " and completed " + s.completed + "."
 }

@@ -182,7 +182,7 @@ func TestTour_GrowsFunctionOfPreviousStage(t *testing.T) {
 
 	e.outline = twoSteps("+ if n > 1\n- print(0)")
 	require.Equal(t, []string{
-		"\n@@ f @@\n func f(n int) {\n \tn = 1\n+\tn++\n+\n \tprint(n)\n \tprint(0)\n }\n",
+		"\n@@ f @@ grows later in this part\n func f(n int) {\n \tn = 1\n+\tn++\n+\n \tprint(n)\n \tprint(0)\n }\n",
 		"\n@@ f @@\n func f(n int) {\n-\tn = 1\n+\tif n > 1 {\n+\t\tn = 1\n+\t}\n" +
 			" \tn++\n\n \tprint(n)\n-\tprint(0)\n }\n",
 	}, e.listings(t))
@@ -210,7 +210,7 @@ func TestTour_StandInReplacesLinesOfPreviousStage(t *testing.T) {
 
 	const rest = " \t\tprint(n)\n \t}\n }\n"
 	require.Equal(t, []string{
-		"\n@@ f @@\n func f(n int) {\n-\tif n > 0 {\n+\tif n > 1 {\n" + rest,
+		"\n@@ f @@ grows later in this part\n func f(n int) {\n-\tif n > 0 {\n+\tif n > 1 {\n" + rest,
 		"\n@@ f @@\n-// f prints.\n+// f prints. It's picky.\n func f(n int) {\n-\tif n > 1 {\n+\tif n > 2 {\n" + rest,
 	}, e.listings(t))
 	require.Empty(t, e.problems(t))
@@ -238,14 +238,14 @@ func TestTour_SaysWhereListingIsCompleted(t *testing.T) {
 	var captions []string
 	for _, part := range step.Parts {
 		for _, file := range part.files() {
-			captions = append(captions, strings.TrimPrefix(caption(file.Pieces), "`f` is "))
+			captions = append(captions, file.Pieces[0].sequel.String())
 		}
 	}
 	require.Equal(t, []string{
-		"continued in part 2 and completed in optional part 3.",
-		"continued later in this part and completed in optional part 3.",
-		"completed in optional part 3.",
-		"completed later in this part.",
+		"grows until part 2, with finishing touches in optional part 3",
+		"grows later in this part, with finishing touches in optional part 3",
+		"gets finishing touches in optional part 3",
+		"grows later in this part",
 		"", // only a comment is missing
 		"",
 	}, captions)
