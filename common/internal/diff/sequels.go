@@ -2,6 +2,7 @@ package diff
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -12,13 +13,18 @@ type sequel struct {
 	touches int    // the number of the optional part that completes a declaration from the required parts
 }
 
+// traceCall matches a line that only feeds the trace.
+var traceCall = regexp.MustCompile(`^\s*(r\.because|n\.tracer\.\w+)\(.*\)$`)
+
 // sequel returns what the sections after the given one add to a declaration's code. An old struct whose fields arrive
-// one by one has no sequel, because each of its listings shows only those fields.
+// one by one has no sequel, because each of its listings shows only those fields. Nor does a function that
+// only lacks some tracing, which the legend explains once.
 func (t *tour) sequel(section int, piece Piece) (s sequel) {
 	if !piece.isFunction() && piece.Kind != Added {
 		return sequel{}
 	}
 
+	piece.Lines = slices.DeleteFunc(slices.Clone(piece.Lines), func(l Line) bool { return traceCall.MatchString(l.Text) })
 	later := slices.DeleteFunc(piece.codeSections(), func(s int) bool { return s <= section || s == unclaimed })
 	for _, step := range later {
 		switch part := t.partOf(step); {
@@ -44,6 +50,14 @@ func (s sequel) String() string {
 		return fmt.Sprintf("gets finishing touches in optional part %d", s.touches)
 	}
 	return ""
+}
+
+// brief is like String, but leaves out the finishing touches as long as a larger step is still to come.
+func (s sequel) brief() string {
+	if s.grows != "" {
+		s.touches = 0
+	}
+	return s.String()
 }
 
 // caption says which of a block's declarations are unfinished, and where they are completed. It returns "" if all of

@@ -227,6 +227,19 @@ func TestTour_RecapShowsDeclarationAsItStands(t *testing.T) {
 	require.Equal(t, strings.Replace(listings[0], "checks.\n", "checks.\n//\n// A paragraph.\n", 1), listings[1])
 }
 
+func TestTour_TracingLeavesNoFunctionUnfinished(t *testing.T) {
+	const code = "\nfunc f() {\n\tr.because(\"why\")\n\n\tr.step()\n}\n"
+	for quote, want := range map[string]string{"r.because(": "", "r.step(": "gets finishing touches in optional part 2"} {
+		outline := "== One\nA.\nin a.go\n# Optional\n== Two\nB.\nin a.go f\n+ " + quote + "\n"
+		w := example{after: code, outline: outline}.open(t)
+		step, err := Read(w, w.Stages[0], w.Stages[1], noExtras)
+		require.NoError(t, err)
+
+		pieces := step.Parts[0].files()[0].Pieces
+		require.Equal(t, want, pieces[len(pieces)-1].sequel.String(), quote)
+	}
+}
+
 func TestTour_SaysWhereListingIsCompleted(t *testing.T) {
 	const outline = "== One\nA.\nin a.go\n\n" +
 		"== Two\nB.\nin a.go f\n+ case 1\n\nC.\nin a.go f\n+ case 2\n" +
