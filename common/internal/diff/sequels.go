@@ -13,8 +13,9 @@ type sequel struct {
 	touches int    // the number of the optional part that completes a declaration from the required parts
 }
 
-// traceCall matches a line that only feeds the trace.
-var traceCall = regexp.MustCompile(`^\s*(r\.because|n\.tracer\.\w+)\(.*\)$`)
+// tracing matches a line that only feeds the trace: a call, or a line that declares or sets one of the two fields that
+// hold the explanations.
+var tracing = regexp.MustCompile(`^\s*((r\.because|n\.tracer\.\w+)\(.*\)$|(rd?\.)?(reasons|Because) +(=|\[\]string))`)
 
 // sequel returns what the sections after the given one add to a declaration's code. An old struct whose fields arrive
 // one by one has no sequel, because each of its listings shows only those fields. Nor does a function that
@@ -24,7 +25,7 @@ func (t *tour) sequel(section int, piece Piece) (s sequel) {
 		return sequel{}
 	}
 
-	piece.Lines = slices.DeleteFunc(slices.Clone(piece.Lines), func(l Line) bool { return traceCall.MatchString(l.Text) })
+	piece.Lines = slices.DeleteFunc(slices.Clone(piece.Lines), func(l Line) bool { return tracing.MatchString(l.Text) })
 	later := slices.DeleteFunc(piece.codeSections(), func(s int) bool { return s <= section || s == unclaimed })
 	for _, step := range later {
 		switch part := t.partOf(step); {

@@ -228,8 +228,12 @@ func TestTour_RecapShowsDeclarationAsItStands(t *testing.T) {
 }
 
 func TestTour_TracingLeavesNoFunctionUnfinished(t *testing.T) {
-	const code = "\nfunc f() {\n\tr.because(\"why\")\n\n\tr.step()\n}\n"
-	for quote, want := range map[string]string{"r.because(": "", "r.step(": "gets finishing touches in optional part 2"} {
+	const code = "\nfunc f() {\n\tr.because(\"why\")\n\trd.Because = r.reasons\n\n\tr.step()\n}\n"
+	for quote, want := range map[string]string{
+		"r.because(":   "",
+		"rd.Because =": "",
+		"r.step(":      "gets finishing touches in optional part 2",
+	} {
 		outline := "== One\nA.\nin a.go\n# Optional\n== Two\nB.\nin a.go f\n+ " + quote + "\n"
 		w := example{after: code, outline: outline}.open(t)
 		step, err := Read(w, w.Stages[0], w.Stages[1], noExtras)
