@@ -168,7 +168,7 @@ func f() T {
 `
 	listings := example{after: code, outline: twoSteps("+ matchIndex\nin a.go T\n+ matchIndex")}.listings(t)
 	require.Equal(t,
-		"\ntype T struct {\n\tmatch int\n}\n\nfunc f() T {\n\treturn T{\n\t\tmatch: 1,\n\t}\n}\n", listings[0])
+		"\ntype T struct {\n\tmatch int\n} // ... more below\n\nfunc f() T {\n\treturn T{\n\t\tmatch: 1,\n\t}\n} // ... more below\n", listings[0])
 
 	problems := example{after: code, outline: twoSteps("+ match\nin a.go T\n+ matchIndex")}.problems(t)
 	require.Contains(t, problems, `"matchIndex: 2," uses the field matchIndex, which is held back until line 5`)
@@ -182,7 +182,7 @@ func TestTour_GrowsFunctionOfPreviousStage(t *testing.T) {
 
 	e.outline = twoSteps("+ if n > 1\n- print(0)")
 	require.Equal(t, []string{
-		"\n@@ f @@ grows later in this part\n func f(n int) {\n \tn = 1\n+\tn++\n+\n \tprint(n)\n \tprint(0)\n }\n",
+		"\n@@ f @@ more below\n func f(n int) {\n \tn = 1\n+\tn++\n+\n \tprint(n)\n \tprint(0)\n }\n",
 		"\n@@ f @@\n func f(n int) {\n-\tn = 1\n+\tif n > 1 {\n+\t\tn = 1\n+\t}\n" +
 			" \tn++\n\n \tprint(n)\n-\tprint(0)\n }\n",
 	}, e.listings(t))
@@ -210,7 +210,7 @@ func TestTour_StandInReplacesLinesOfPreviousStage(t *testing.T) {
 
 	const rest = " \t\tprint(n)\n \t}\n }\n"
 	require.Equal(t, []string{
-		"\n@@ f @@ grows later in this part\n func f(n int) {\n-\tif n > 0 {\n+\tif n > 1 {\n" + rest,
+		"\n@@ f @@ more below\n func f(n int) {\n-\tif n > 0 {\n+\tif n > 1 {\n" + rest,
 		"\n@@ f @@\n-// f prints.\n+// f prints. It's picky.\n func f(n int) {\n-\tif n > 1 {\n+\tif n > 2 {\n" + rest,
 	}, e.listings(t))
 	require.Empty(t, e.problems(t))
@@ -232,7 +232,7 @@ func TestTour_TracingLeavesNoFunctionUnfinished(t *testing.T) {
 	for quote, want := range map[string]string{
 		"r.because(":   "",
 		"rd.Because =": "",
-		"r.step(":      "gets finishing touches in optional part 2",
+		"r.step(":      "more in optional part 2",
 	} {
 		outline := "== One\nA.\nin a.go\n# Optional\n== Two\nB.\nin a.go f\n+ " + quote + "\n"
 		w := example{after: code, outline: outline}.open(t)
@@ -240,7 +240,7 @@ func TestTour_TracingLeavesNoFunctionUnfinished(t *testing.T) {
 		require.NoError(t, err)
 
 		pieces := step.Parts[0].files()[0].Pieces
-		require.Equal(t, want, pieces[len(pieces)-1].sequel.String(), quote)
+		require.Equal(t, want, pieces[len(pieces)-1].sequel, quote)
 	}
 }
 
@@ -255,14 +255,14 @@ func TestTour_SaysWhereListingIsCompleted(t *testing.T) {
 	var captions []string
 	for _, part := range step.Parts {
 		for _, file := range part.files() {
-			captions = append(captions, file.Pieces[0].sequel.String())
+			captions = append(captions, file.Pieces[0].sequel)
 		}
 	}
 	require.Equal(t, []string{
-		"grows until part 2, with finishing touches in optional part 3",
-		"grows later in this part, with finishing touches in optional part 3",
-		"gets finishing touches in optional part 3",
-		"grows later in this part",
+		"grows until part 2",
+		"more below",
+		"more in optional part 3",
+		"more below",
 		"", // only a comment is missing
 		"",
 	}, captions)
