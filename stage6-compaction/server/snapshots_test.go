@@ -252,7 +252,9 @@ func TestSnapshot_RemembersResponsesToRetries(t *testing.T) {
 		c.lead("n1")
 		c.sayNodes("x")
 
-		require.Equal(t, new(1), c.doAndSay("n1", r).Length, "the retry must get the first response")
+		retry := c.doAndSay("n1", r)
+		require.True(must, retry.OK, "n1 refuses the retry with %v; it must repeat the first response", retry.Error)
+		rule.Equal(must, "the length in the response to the retry", new(1), retry.Length)
 		c.requireValue("x", "ab", "n1")
 		c.sayNodes("x")
 	})

@@ -67,6 +67,20 @@ func TestSwitch_KeepsWhatWasSavedMeanwhile(t *testing.T) {
 	rule.Equal(s.must, "what a restart finds", "snapshot up to entry 5, log from 6 to 8", s.restart(memdisk.Nothing))
 }
 
+func TestSwitch_KeepsTermAndVote(t *testing.T) {
+	must := rule.New(t, "the new log file carries over the term and the vote, so a node can't vote twice (Figure 2)").
+		Given("saves", "entries 1 and 2, and a vote for n2 in term 4").
+		Given("takes", "a snapshot up to entry 2, and restarts")
+
+	disk := memdisk.New(1)
+	runSteps(t, disk, saveTerm(1, 1, 0, 3), saveVote(4, "n2"), takeSnapshot(2))
+	disk.Restart(memdisk.Nothing)
+	_, found := mustOpen(must, disk)
+
+	rule.Equal(must, "the node's term", 4, found.hard.Term)
+	rule.Equal(must, "the node's vote", "n2", found.hard.VotedFor)
+}
+
 func TestSwitch_CopiesRecordsToLargerFile(t *testing.T) {
 	must := rule.New(t, "a switch copies the records saved since Write, even if the new file is already larger than "+
 		"the old one")
